@@ -5,7 +5,7 @@
 #define MARK_MS     10000u
 #define MARK_MAX_MS 120000u
 #define YOUNG_MS    20000u /* the totals of a younger process fit into a window */
-#define START_MS    15000u /* ten seconds of errors are less than three quarters of it */
+#define START_MS    15000u /* long enough that ten seconds of errors are less than three quarters of it */
 #define ERRORS_MIN  10u    /* fewer may be chance */
 
 struct rate_counts rate_measure(struct rate_meter *self, uint64_t process, struct rate_counts totals,

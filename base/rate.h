@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #define RATE_REQUESTS_MIN 20u   /* fewer say nothing about a rate */
-#define RATE_FAILING_BPS  2000u /* above which FAILS_MANY begins */
+#define RATE_FAILING_BPS  2000u /* FAILS_MANY begins above this error rate, in basis points */
 
 /** The grade of a window: up to a fifth of its requests have failed, more, or over three quarters. The values are stored. */
 enum failing { FAILS_FEW, FAILS_MANY, FAILS_NEARLY_ALL };
@@ -18,7 +18,7 @@ struct rate_counts {
     uint64_t errors, requests;
 };
 
-/** Zeros before its first use. */
+/** Zero a meter before its first use. */
 struct rate_meter {
     bool has_begun;
     uint64_t process;

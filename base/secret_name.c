@@ -16,7 +16,7 @@ const char *secret_name_skip_word(const char *text, const char *word, const char
 
 const char *secret_name_skip(const char *text)
 {
-    /* A word comes before any shorter one that begins it. */
+    /* Each word comes before any shorter word that is its prefix. */
     static const char *const words[] = {"password", "passwd", "passphrase", "secret_key_base", "secret_key",
                                         "secret",   "token",  "api_key",    "access_key",      "private_key"};
     const char *rest = NULL;

@@ -26,7 +26,7 @@ json_t *switch_reach_list_heard(const json_t *rows)
     return heard;
 }
 
-/* One node is enough, since a switch can be turned on without the others, but not off. */
+/* One node is enough, since a switch can be turned on without the other nodes, but not turned off. */
 static bool is_active_anywhere(const json_t *rows)
 {
     bool is_active = false;

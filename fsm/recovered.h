@@ -6,17 +6,17 @@
 
 struct apply;
 
-/** The reason of such a pause. */
+/** The reason that is recorded when a plan is paused after a recovery. */
 #define RECOVERED_PAUSE "the cluster was recovered, and may have lost an order to stop it"
 
 struct recovered { /* key 'm' "recovered" */
     uint64_t time_ms;
-    /* The last one that a tick has dealt with, or ""; NULL: all are done */
+    /* The last plan and host that a tick has handled; "": none yet; NULL: all are done */
     const char *after_plan, *after_host;
 };
 
-/** @param marks_hosts  as unheard; a restore has done that already */
+/** @param marks_hosts whether ticks must mark the hosts as unheard; a restore has done that already */
 void recovered_note(struct apply *apply, bool marks_hosts);
 void recovered_write(struct apply *apply, const struct recovered *self);
-/** @return all zero if there was none */
+/** @return all zero if there was no recovery */
 struct recovered recovered_read(struct reader reader, struct arena *arena);

@@ -7,7 +7,7 @@
 /* Fuzzed by: edge */
 
 #define COMMANDS_MAX 64u
-#define TOKENS_MAX   2048u /* names, lists and words, so that they fit into ARTIFACT_MEMORY */
+#define TOKENS_MAX   2048u /* limits names, lists and words together, so that they fit into ARTIFACT_MEMORY */
 #define MORE         "..."
 
 static enum error_code parse_command(struct field_pair written, struct arena *arena,

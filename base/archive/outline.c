@@ -60,7 +60,7 @@ bool outline_make(struct outline *self, const char *path)
         return true;
     struct left_file *left = *place;
     (void)tdelete(left, &self->tree, compare_paths);
-    /* Each name on the way was a folder when the file came, and stays one. */
+    /* Each parent in the path was a folder when the file was added, and stays a folder. */
     const int file = join_path(whole, self->folder, path)
                          ? open(whole, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, left->mode)
                          : -1;
@@ -100,5 +100,5 @@ enum error_code outline_reach(struct outline *self, const char *path, struct err
         if (target[0] == '/' || !join_path(whole, parent, target))
             break;
     }
-    return ERROR_OK; /* it leads to no file of the archive */
+    return ERROR_OK; /* the path leads to no file of the archive */
 }

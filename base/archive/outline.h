@@ -11,11 +11,11 @@
 #include "base/bytes.h"
 #include "base/error.h"
 
-#define OUTLINE_HEAD_BYTES 256u    /* of a script that Linux reads */
+#define OUTLINE_HEAD_BYTES 256u    /* how much of a script's start Linux reads */
 #define OUTLINE_FILES_MAX  200000u /* about 100 MB; further files are unpacked */
 
 struct outline {
-    const char *folder; /* into which the archive is unpacked; the caller sets it, and zeroes the rest */
+    const char *folder; /* where the archive is unpacked; the caller sets this field and zeroes the others */
     void *tree;
     size_t count;
 };
@@ -25,5 +25,6 @@ void outline_done(struct outline *self);
 void outline_add(struct outline *self, const char *path, mode_t mode, struct span head);
 /** Makes the file with exactly this path, if it was left out. @param self  may be NULL  @return false with errno */
 bool outline_make(struct outline *self, const char *path) MUST_USE;
-/** The same for the file that a path leads to, by way of any links. @return ERROR_IO, ERROR_NO_SPACE */
+/** As outline_make(), for the file that a path leads to through any links.
+ * @return ERROR_IO, ERROR_NO_SPACE */
 enum error_code outline_reach(struct outline *self, const char *path, struct error *error) MUST_USE;

@@ -85,13 +85,14 @@ static bool has_stray_quote(const struct document_node *scalar, enum scalar_use 
     if (quote == NULL || use != SCALAR_PROSE)
         return quote != NULL;
     return scalar->plain &&
-           (quote == scalar->text || strchr(scalar->text, ' ') == NULL); /* or it is one word */
+           (quote == scalar->text || strchr(scalar->text, ' ') == NULL); /* or the text is a single word */
 }
 
 const char *pasted_find_fault(const struct document_nodes *file, const struct document_node *scalar,
                               enum scalar_use use)
 {
-    /* Nobody sees it, so quotes don't show that a label or a command should have one. Only an escape does. */
+    /* A no-break space is invisible, so quotes don't show that a label or a command should have one. Only
+     * an escape does. */
     const bool may_have_space = scalar->in_quotes && (use != SCALAR_WORD || file->no_break_line == 0);
     if (!may_have_space && strstr(scalar->text, NO_BREAK_SPACE) != NULL)
         return "this text has a no-break space (U+00A0); replace it with a space, or write each one in the "

@@ -14,7 +14,7 @@
 /** What a scalar is read as. */
 enum scalar_use {
     SCALAR_KEY,
-    SCALAR_WORD,  /* of a command, or the value of a label or a variable */
+    SCALAR_WORD,  /* a word of a command, or the value of a label or a variable */
     SCALAR_PROSE, /* any other text, which may quote someone */
     SCALAR_TYPED  /* a name, a number, a choice */
 };
@@ -24,7 +24,7 @@ bool scalar_is_trimmed(const struct document_node *scalar, enum scalar_use use);
 /** @return why the scalar is refused, and what to do; NULL: it has no mark that could be misread */
 const char *pasted_find_fault(const struct document_nodes *file, const struct document_node *scalar,
                               enum scalar_use use);
-/** Whether the text must be written in quotes because of such a mark. */
+/** Whether the text must be written in quotes because of a mark of pasted text. */
 bool pasted_needs_quotes(const char *text);
 
 /** As document_readable(), for an archive's manifest: without ``` lines, and with blanks for the no-break spaces around its keys. */

@@ -9,7 +9,7 @@
 
 #define HTTP2_NUMBER_BYTES 21u
 
-/** Of its parts and its file. */
+/** Returns the size of the answer's parts and its file together. */
 uint64_t http2_answer_count_bytes(const struct httpd_answer *answer);
 /** Takes the next bytes of the body out of `rest`. @return how many; -1: the file can't be read, or is too short */
 ssize_t http2_answer_copy(struct httpd_answer *rest, uint8_t *out, size_t room);

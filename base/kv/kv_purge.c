@@ -10,7 +10,7 @@ static void merge_range(rocksdb_t *database, char first)
 {
     const char limit = (char)(first + 1);
     rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
-    /* The first pass may only move a table down, with all that it has. */
+    /* The first pass may only move a table down a level, without dropping any of its values. */
     rocksdb_compact_range_opt(database, options, &first, 1, &limit, 1);
     rocksdb_compactoptions_set_bottommost_level_compaction(options, REWRITE_LAST_LEVEL);
     rocksdb_compact_range_opt(database, options, &first, 1, &limit, 1);

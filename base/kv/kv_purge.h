@@ -5,6 +5,7 @@
 
 #include "base/error.h"
 
-/** Writes the tables again that may have keys with one of these first bytes. A checkpoint's original keeps its own.
- * @param folder  of a store without a write-ahead log, which nobody has open */
+/** Rewrites the tables that may have keys with one of these first bytes. If the store is a checkpoint, the
+ * original keeps its tables.
+ * @param folder holds a store that has no write-ahead log and isn't open */
 enum error_code kv_purge(const char *folder, const char *first_bytes, struct error *error) MUST_USE;

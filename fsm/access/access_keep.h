@@ -6,5 +6,5 @@
 struct fsm;
 
 /** Revokes all tokens but those with no other roles than client, agent, scraper and alertmanager.
- * @param self  a state that fsm_disown() has freed */
+ * @param self  a state after fsm_disown() */
 enum error_code fsm_revoke_people(struct fsm *self, struct error *error) MUST_USE;

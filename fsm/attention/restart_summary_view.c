@@ -46,7 +46,7 @@ static const char *say_progress(const struct restart *self, struct arena *arena)
                         hosts);
 }
 
-/* @return NULL: it is no return after a rollback */
+/* @return the id of the plan that was rolled back; NULL: this restart doesn't follow a rollback */
 static const char *find_rolled_back(const struct restart *self, struct arena *arena)
 {
     const size_t head = strlen(RETURN_REASON_HEAD);

@@ -44,16 +44,16 @@ uint64_t restart_suspect_find_turn(struct restart_suspect *self, struct view *vi
         read_restart(self, reader, row->told.name, arena);
     if (self->revision != NULL && restart_row_lacks(row, self->revision))
         return 0;
-    if (reader_meta(reader)->level < LEVEL_8 || self->restart_id == NULL) /* no host has its turn on record */
+    if (reader_meta(reader)->level < LEVEL_8 || self->restart_id == NULL) /* no turns are recorded */
         return self->at_ms;
     const struct node_start turn = read_turn(self, view, host->host_id);
-    const bool is_its_undo = /* which is a plan of its own */
+    const bool is_its_undo = /* an undo is a plan of its own */
         self->is_return && row->start.is_urgent &&
         store_wall_ms(reader_meta(reader), row->start.given_ms) >= self->at_ms;
     const bool has_order =
         (text_same(row->start.plan_id, self->restart_id) || is_its_undo) && host_waits(row) == NULL;
     const uint64_t given_ms = has_order ? row->start.given_ms : turn.seen_ms;
-    if (given_ms == 0) /* it may have got the revision without a turn, at a start of its own */
+    if (given_ms == 0) /* the host may have got the revision without a turn, at a start of its own */
         return self->is_new ? self->at_ms : 0;
     const bool was_as_sick = turn.failing != FAILS_FEW && turn.failing >= standing_failing(host, row) &&
                              row->evidence.good_ms < given_ms;

@@ -4,18 +4,21 @@
 #include "fsm/fleet/host.h"
 
 struct restart_suspect {
-    const char *restart_id; /* NULL: its record names none */
-    uint64_t at_ms;         /* of that record */
-    bool is_return;         /* the record is of its rollback */
+    const char *restart_id; /* NULL: the audit record names no restart */
+    uint64_t at_ms;         /* the time of the audit record */
+    bool is_return;         /* the audit record is about the restart's rollback */
     /* Filled when the first host is looked at: */
     bool is_read;
-    const char *revision; /* that it has brought; NULL: none, or it isn't on record any more */
-    uint64_t reached;     /* hosts; 0: unknown */
-    bool is_new;          /* it has made that revision */
-    bool is_secondary;    /* it restarts one host, or repeats an earlier change, so other changes go first */
+    /* the revision that the restart brought; NULL: none, or the restart is no longer stored */
+    const char *revision;
+    uint64_t reached; /* how many hosts the restart has reached; 0: unknown */
+    bool is_new;      /* the revision was created for this change */
+    /* the change restarts one host, or repeats an earlier change, so other changes go first */
+    bool is_secondary;
 };
 
-/** When the host's worker got it, by the wall clock. @param arena  outlives `self`
- * @return 0: the worker doesn't have it, or was as sick before */
+/** Returns when the restart or change reached the host's worker, by the wall clock.
+ * @param arena outlives `self`
+ * @return 0: it hasn't reached the worker, or the worker was just as unhealthy before */
 uint64_t restart_suspect_find_turn(struct restart_suspect *self, struct view *view, const struct host *host,
                                    const struct host_artifact *row, struct arena *arena);

@@ -8,7 +8,7 @@
 #include "fsm/flags/flag_internal.h"
 
 #define FLAG_BYTES_MAX (4u * 1024u * 1024u) /* one flag, unpacked */
-#define NAMED_MAX      5u                   /* flags in a refusal */
+#define NAMED_MAX      5u                   /* how many flags a refusal names */
 #define ADVICE                                                                                               \
     "Give it a safe value: `safe` in its file, `flags import --safe off` or `flags define --safe false`. "   \
     "If on is safe, say so in the same way"
@@ -60,7 +60,7 @@ static bool has_own_safe(const struct flag *flag)
            (!span_equal(flag->safe, flag->fallback) || definition_has_safe(flag->definition));
 }
 
-/* --- keeping it --- */
+/* --- keeping the safe value --- */
 
 /* If the new variants allow it, `safe` is spelled as before, so that the same file without it changes nothing. */
 static struct span add_safe(struct span packed, const struct flag *before, struct arena *arena)

@@ -12,7 +12,8 @@ bool flag_stays_on(const struct flag *flag);
 /** The request, with the stored flag's safe value if it has none of its own. */
 struct flag_define safe_value_keep(struct reader reader, const struct flag_define *request,
                                    struct arena *arena);
-/** The same for the flag that an undo brings back, if a switch would leave it on otherwise. */
+/** As safe_value_keep(), for the flag that an undo restores, if a switch would otherwise leave that flag
+ * on. */
 void safe_value_keep_in_undo(struct reader reader, struct flag *restored, struct arena *arena);
 /** Is a missing `safe` all that the change adds? */
 bool safe_value_is_only_change(const struct flag *before, const struct flag *after);

@@ -8,7 +8,7 @@
 #include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/turns/standing.h"
 
-#define ASKED_MAX 3u /* peers at a time */
+#define ASKED_MAX 3u /* how many peers are asked at a time */
 
 struct inquiry {
     const struct evidence *suspect;
@@ -71,7 +71,7 @@ void evidence_ask_peers(struct apply *apply, const struct host_artifact *row, co
         evidence_ask(apply, found.unasked[i], row->told.name);
 }
 
-/* A launcher doesn't try that copy again. */
+/* A launcher that has fallen back doesn't try the failed copy of the agent again. */
 static bool has_fallen_back(const struct host_artifact *row)
 {
     const struct host_status status = host_last_status(row);

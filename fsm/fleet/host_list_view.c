@@ -15,7 +15,8 @@ bool host_filter_labels_valid(const char *labels)
 {
     for (const char *pair = labels; pair != NULL; pair = strchr(pair, ',') ? strchr(pair, ',') + 1 : NULL) {
         const char *sign = pair + strcspn(pair, ",=! ");
-        if (sign == pair || *sign != '=' || strchr(",=~", sign[1]) != NULL) /* which also finds the NUL */
+        /* strchr() also matches the NUL, so an empty value is invalid */
+        if (sign == pair || *sign != '=' || strchr(",=~", sign[1]) != NULL)
             return false;
     }
     return true;
@@ -42,7 +43,7 @@ static bool narrow_host(const struct host_filter *self, json_t *host)
     for (size_t i = json_array_size(all); i-- > 0;) {
         if (strcmp(json_member_text(json_array_get(all, i), "name"), self->artifact) == 0)
             has_it = true;
-        else if (!self->troubled_only) /* the trouble may be a neighbour's */
+        else if (!self->troubled_only) /* the trouble may be with another artifact of the host */
             json_array_remove(all, i);
     }
     return has_it;
@@ -139,7 +140,7 @@ void host_counts_add(struct host_counts *self, const json_t *host)
     const bool is_silent = text_given(json_member_text(host, "silent_since"));
     self->hosts++;
     count_agent(self, text_given(agent) ? agent : "unknown", is_silent);
-    if (name_valid(followed)) /* it goes into a command that people paste */
+    if (name_valid(followed)) /* the id goes into a command that people paste */
         count_unadopted(self, followed);
     for (size_t i = 0; i < json_array_size(artifacts); i++)
         count_artifact(self, json_array_get(artifacts, i), is_silent);

@@ -10,7 +10,7 @@ struct host_filter { /* NULL: any */
     const char *artifact;
     const char *labels; /* KEY=VALUE,...; see host_filter_labels_valid() */
     const char *text;   /* see json_contains() */
-    bool troubled_only; /* only the node can apply this one */
+    bool troubled_only; /* only the node can apply this filter */
 };
 
 bool host_filter_labels_valid(const char *labels);
@@ -22,12 +22,12 @@ bool host_filter_apply(const struct host_filter *self, struct json_t *host, stru
 struct host_counts {
     uint64_t hosts;
     struct json_t *artifacts, *to_adopt, *agents;
-    struct json_t *rows; /* of all three, by a key */
+    struct json_t *rows; /* the rows of all three lists, by a key */
 };
 extern const struct schema host_counts_shape;
 
 void host_counts_init(struct host_counts *self);
 /** Reads `agent_version`, `silent_since`, `follows_cluster`, and each artifact's `name`, `version` and `state`. */
 void host_counts_add(struct host_counts *self, const struct json_t *host);
-/** Ends `self`. @return a new reference */
+/** Returns the answer as a new reference. `self` can't be used afterwards. */
 struct json_t *host_counts_take(struct host_counts *self, bool is_pending);

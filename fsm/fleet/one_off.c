@@ -5,7 +5,7 @@
 #include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/wanted/seat.h"
 
-#define ORDER_MS 10000u /* for which an order to start is sent */
+#define ORDER_MS 10000u /* how long the order to start is sent */
 
 /* --- reports --- */
 
@@ -15,7 +15,7 @@ static bool may_start(const struct host_run *run, const struct host_report *repo
            report->followed == NULL;
 }
 
-/* An agent that restarts forgets a refusal, and a reboot may cost it a result. So a result stands. */
+/* An agent that restarts forgets a refusal, and a reboot may lose a result. So a recorded result is final. */
 static struct one_off_outcome find_outcome(const struct host_artifact *row, const struct host_report *report)
 {
     const struct one_off_outcome *own = &row->run.outcome;

@@ -15,11 +15,12 @@
 /** Takes what the report means for the row's command, and records its end. The caller writes the host. */
 void one_off_take_report(struct apply *apply, const struct host *host, struct host_artifact *row,
                          const struct host_report *report);
-/** @param orders  hears whether the report must be committed @return one without an id: there is none */
+/** @param orders is told whether the report must be committed
+ * @return an order without an id if there is none */
 struct one_off_order one_off_find_order(struct reader reader, const struct host *host,
                                         const struct host_artifact *row, const struct host_report *report,
                                         struct host_orders *orders);
 /** Was the host's version taken back, so that it is to get another one? */
 bool one_off_is_withdrawn(struct reader reader, const struct host *host, const struct host_artifact *row);
-/** Why something must wait for the row's open command, and how to end that. */
+/** Returns a text that names the row's open command and says how to stop it. */
 const char *one_off_say_open(const struct host *host, const struct host_artifact *row, struct arena *arena);

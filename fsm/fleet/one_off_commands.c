@@ -69,7 +69,7 @@ static struct host_artifact *find_row(struct apply *apply, const struct run_requ
 
 /* --- run --- */
 
-/* @return NULL: it may run */
+/* @return why the host can't run a command; NULL: it can */
 static const char *find_obstacle(struct apply *apply, const struct host *host,
                                  const struct host_artifact *row)
 {

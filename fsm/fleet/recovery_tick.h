@@ -6,5 +6,5 @@
 struct apply;
 
 bool recovery_wants_tick(struct reader reader);
-/** Does a bounded part. @return false: there was nothing to do */
+/** Does a bounded part of the work that follows a recovery. @return false: there was nothing to do */
 bool recovery_tick(struct apply *apply);

@@ -1,4 +1,4 @@
-/* Which hosts a restart or a change of settings means. */
+/* Which hosts a restart or a change of settings applies to. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -57,7 +57,8 @@ struct restart_request restart_narrow(struct reader reader, const struct restart
     return self;
 }
 
-/* The labels of the host's release that it still has, and that of its environment. */
+/* Gives the request those labels of the host's release that the host still has, and its environment's
+ * label. */
 static void take_peers(struct reader reader, const struct host *host, struct arena *arena,
                        struct restart_request *request)
 {
@@ -119,7 +120,7 @@ bool restart_concerns(struct reader reader, const struct restart_request *reques
             restart_row_lacks(host_artifact(host, request->artifact), request->revision));
 }
 
-/* Those before 0.3.0 pass the order over, and would never answer. */
+/* Agents before 0.3.0 ignore the order to restart, and would never answer. */
 static bool agent_restarts(const char *version)
 {
     char *rest = NULL;

@@ -17,7 +17,8 @@ static const char *read_id(struct span key, struct arena *arena)
 
 /* --- artifacts --- */
 
-/* Exists only during the migration. Most clusters get none, and then no plan is read for their hosts. */
+/* This key exists only during the migration. Most clusters get none, and then no plan is read for their
+ * hosts. */
 static struct store_key old_rules_key(const char *artifact)
 {
     struct store_key key = store_key1('m', span_text("old-rules/"));
@@ -206,7 +207,8 @@ static void continue_watch(struct monitor_watch *watch, uint64_t now_ms)
 {
     for (size_t i = 0; i < watch->window_count; i++)
         watch->window[i].allowed_bps = MONITOR_BPS;
-    if (watch->next_ms == 0) /* it has passed, and now checks for as long as its stage is open */
+    /* the watch has passed, and continues to check for as long as its stage is open */
+    if (watch->next_ms == 0)
         watch->next_ms = now_ms + watch->settings.interval_ms;
 }
 

@@ -12,7 +12,8 @@ struct retired_change {
 };
 
 void retired_change_begin(struct retired_change *self, struct fsm *fsm);
-/** Ends one of its steps: keeps what was written since the last, or undoes it after a refusal. @return the step's code */
+/** Ends one step of the change: keeps the step's writes, or undoes them after a refusal.
+ * @return the step's code */
 enum result_code retired_change_settle(struct retired_change *self);
 /** Writes the change and the meta record, and frees `self`, also on failure. */
 enum error_code retired_change_end(struct retired_change *self, struct error *error) MUST_USE;

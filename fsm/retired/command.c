@@ -14,7 +14,8 @@
 
 /* --- bodies --- */
 
-/* A node of that time named a level at which it would now be refused. Each node announces itself again when it starts. */
+/* A node of an earlier release may have named a level that this build refuses. Each node announces itself
+ * again when it starts. */
 static bool translate_member(struct member_add *body)
 {
     if (body->level >= LEVEL_FLOOR)
@@ -35,7 +36,7 @@ enum error_code retired_translate(struct command *command, struct bytes *out, st
     return command_encode_from(command->type, &origin, command->wall_ms, command->body, out, error);
 }
 
-/* --- what didn't happen then --- */
+/* --- commands that had no effect under the earlier release --- */
 
 static bool is_from_node_or_agent(const struct command_type *type)
 {
@@ -80,7 +81,7 @@ bool retired_would_overstep(struct store *store, const struct command *command,
     return would;
 }
 
-/* --- what did happen --- */
+/* --- commands that took effect under the earlier release --- */
 
 static void override_findings(struct plan_guard_spec *guard, struct arena *arena)
 {

@@ -13,5 +13,6 @@ enum error_code retired_translate(struct command *command, struct bytes *out, st
 bool retired_would_overstep(struct store *store, const struct command *command,
                             struct retired_records recorded);
 
-/** Runs a command that was accepted then and is refused now. It skips rights, previews and safeguards, and has every override. */
+/** Runs a command that was accepted by the earlier release and that this build refuses. It skips rights,
+ * previews and safeguards, and has every override. */
 void retired_overrule(struct apply *apply, const struct command *command);

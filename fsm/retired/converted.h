@@ -11,10 +11,11 @@ struct fsm;
 struct view;
 
 enum error_code converted_mark(struct fsm *fsm, struct error *error) MUST_USE;
-/** @return the level for that stamp; 0: the state has no mark */
+/** @return the level with which a leader stamps its first command; 0: the state has no mark */
 uint32_t converted_stamp_level(struct fsm *fsm);
-/** Is that stamp among the entries that an unmarked state is about to apply? Then its node was given up after it had
- * stored the raise to the floor, and the others have converted a state that differs from it. */
+/** Is a converted leader's stamp among the entries that an unmarked state is about to apply? Then its node
+ * was given up after it had stored the raise to the floor, and the others have converted a state that
+ * differs from it. */
 bool converted_is_missed(struct fsm *fsm, const struct entry *entries, uint32_t count);
-/** Has such a member been elected before that stamp could stop it? */
+/** Has a member with the old program been elected before a leader's stamp could stop it? */
 bool converted_has_old_leader(struct view *view);

@@ -11,16 +11,16 @@ static void redo_kill_switch(struct apply *apply, const struct audit_record *rec
         (void)kill_switch_activate(apply, record->resource, record->reason);
 }
 
-/* Lifting the state has done it. */
+/* retired_lift() has already made this change. */
 static void redo_nothing(struct apply *, const struct audit_record *)
 {
 }
 
 static const struct decision {
     const char *event_name;
-    const char *strategy; /* that its record names; NULL: it names none */
+    const char *strategy; /* the strategy that the record names; NULL: it names none */
     retired_redo_fn *redo;
-    bool needs_record; /* today's rules may not make it on their own */
+    bool needs_record; /* today's rules may make this decision only if it was recorded */
 } decisions[] = {
     {EVENT_ROLLOUT_RECOVERED, "rollback", retired_redo_rollback, true},
     {EVENT_ROLLOUT_STAGE_HALTED, NULL, retired_redo_halt, true},

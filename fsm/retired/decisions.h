@@ -9,9 +9,10 @@ struct retired_records {
     size_t count;
 };
 
-/** The first record that isn't of a refusal. @return NULL: there is none */
+/** Returns the first record that isn't a refusal; NULL if there is none. */
 const struct audit_record *retired_find_change(struct retired_records recorded);
-/** Is a record of today's rules a decision that the entry didn't make then? */
+/** Is `today`, a record made by today's rules, a decision that the entry didn't make under the earlier
+ * release? */
 bool retired_is_unrecorded_decision(const struct audit_record *today, struct retired_records recorded);
 
 /** Makes the state agree with the record, or refuses. Does nothing where it agrees already. */

@@ -26,7 +26,7 @@ static bool is_taken_back(const struct plan *plan)
     return plan->phase == PLAN_ROLLED_BACK || plan->phase == PLAN_CANCELLED;
 }
 
-/* The staged pace, because the hosts that have yet to go back may be serving. */
+/* Uses the staged pace, because the hosts that have yet to go back may be serving. */
 static void roll_back(struct apply *apply, const struct plan *plan, const struct audit_record *record)
 {
     const struct plan_recover request = {.plan_id = plan->plan_id,
@@ -118,7 +118,7 @@ void retired_redo_pause(struct apply *apply, const struct audit_record *record)
         return;
     if (plan_allows(&plan, PLAN_EVENT_PAUSE, why) == RESULT_OK)
         (void)plan_pause(apply, &plan, record->reason, &(struct plan_verdict){0});
-    else if (plan.phase == PLAN_COMPLETED) /* only a halt stops its offers */
+    else if (plan.phase == PLAN_COMPLETED) /* only a halt stops a completed plan's offers */
         retired_redo_halt(apply, record);
 }
 
@@ -134,12 +134,12 @@ void retired_redo_cancel(struct apply *apply, const struct audit_record *record)
         plan_save(apply, &plan);
     } else if (successor != NULL || plan_allows(&plan, PLAN_EVENT_CANCEL, why) == RESULT_OK) {
         (void)plan_cancel(apply, &plan, record->reason, &(struct plan_verdict){0});
-    } else { /* a host runs its version, which a cancelled plan would take back as well */
+    } else { /* a host runs the plan's version, which a cancelled plan would take back as well */
         roll_back(apply, &plan, record);
     }
 }
 
-/* A skip passes the gates. This one is no operator's, so it excuses no host that is down. */
+/* A skip passes the gates. No operator asked for this skip, so it excuses no host that is down. */
 void retired_redo_promotion(struct apply *apply, const struct audit_record *record)
 {
     struct plan plan;
@@ -171,7 +171,7 @@ static bool take_plan_id(void *context, struct span key, struct span value)
     return false;
 }
 
-/* @param after  "": the first is wanted  @return NULL: there is no other */
+/* @param after the previous plan's id, or "" for the first plan @return NULL: there are no more */
 static const char *find_active_plan(struct apply *apply, const char *after)
 {
     const struct store_key all = plan_phase_key(PLAN_ACTIVE, ""), limit = store_key_after(&all);

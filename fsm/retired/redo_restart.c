@@ -19,7 +19,7 @@ static bool load_restart(struct apply *apply, const struct audit_record *record,
 void retired_redo_restart_stop(struct apply *apply, const struct audit_record *record)
 {
     struct older_restart restart;
-    /* One that has spared a host would resume when another returns. */
+    /* A restart that has spared a host would resume when another host returns. */
     if (!load_restart(apply, record, &restart) ||
         (restart.phase != RESTART_RUNNING && restart.spared == NULL))
         return;

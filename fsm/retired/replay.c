@@ -17,7 +17,7 @@ struct replay {
     struct command command;
     struct retired_records recorded;
     struct audit_chain before; /* the trail's end before the entry */
-    enum result_code code;     /* of the command, by today's rules */
+    enum result_code code;     /* the command's result by today's rules */
     struct result *result;
 };
 
@@ -65,7 +65,7 @@ static void restore_records(const struct replay *self, struct apply *apply)
         apply_damaged(apply, "audit record %" PRIu64 " has another hash once it is stored", meta->audit_seq);
 }
 
-/* --- what they decide --- */
+/* --- what the records decide --- */
 
 static void name_missing(struct replay *self, const struct audit_record *record, enum result_code code)
 {

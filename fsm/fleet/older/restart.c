@@ -133,7 +133,8 @@ static void follow_turn(struct apply *apply, struct host *host, struct host_arti
     if ((row->holds_restart ? waits : !waits && !is_back) ||
         !older_read_turn(apply_reader(apply), row, apply->arena, &self))
         return;
-    /* An old agent's order is its lease, and a worker that is up again doesn't show that it has begun. */
+    /* An old agent's order is its lease, and a worker that is up again doesn't show that the restart has
+     * begun. */
     if (!lease_is_known_to(host) && self.phase == RESTART_RUNNING && !waits && !was_pending &&
         !row->holds_restart)
         return;
@@ -320,7 +321,8 @@ void older_hear(struct apply *apply, struct host *host, const struct host_report
     }
 }
 
-/* A host says that it waits no longer before it begins. Any other one may have died of its restart. */
+/* A host reports the end of its wait before it restarts, so a waiting host is skipped. Any other silent
+ * host may have died of its restart. */
 static void note_silence(struct apply *apply, struct host *host)
 {
     for (size_t i = 0; i < host->artifact_count; i++) {
@@ -390,7 +392,7 @@ static struct first_name find_next_host(struct reader reader, const struct older
 }
 
 struct meeting {
-    struct turn turn; /* TURN_GO also for a host that gets none */
+    struct turn turn; /* the verdict is also TURN_GO for a host that gets no turn */
     const char *obstacle;
     bool has_turn;
 };
@@ -497,7 +499,7 @@ static void clear_way(struct restart_budget *budget, struct older_restart *self,
     stop_because(apply, self, why);
 }
 
-/* Hosts whose wait has ended while there was no slot. */
+/* Gives slots to the hosts whose wait ended while no slot was free. */
 static void admit_held_hosts(struct restart_budget *budget, struct older_restart *self)
 {
     struct apply *apply = budget->apply;

@@ -12,10 +12,10 @@
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/turns/standing.h"
 
-/* Whatever is written wakes the host. */
+/* Writing a host's record wakes that host. */
 static void write_turns(struct apply *apply, struct older_restart *self)
 {
-    /* While it was stopped, plans may have taken its slots. */
+    /* While the restart was stopped, plans may have taken its slots. */
     const bool yields = self->phase == RESTART_RUNNING &&
                         plan_newest(apply_reader(apply), self->request.artifact, apply->arena) != NULL;
     self->is_blocked |= yields;

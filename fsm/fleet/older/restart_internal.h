@@ -19,7 +19,7 @@ void older_budget_init(struct restart_budget *self, struct apply *apply, const s
 /** The answer names only hosts for which waiting won't help, in the budget's arena. */
 struct turn restart_budget_judge(struct restart_budget *self, const struct older_restart *restart,
                                  const struct host *host, enum turn_asker asker);
-/** Has the plans with one_per ask their hosts afresh. */
+/** Makes the plans with one_per ask their hosts again. */
 void restart_budget_survey(struct apply *apply, const struct older_restart *restart);
 
 /* --- settings_turns.c --- */
@@ -27,5 +27,6 @@ void restart_budget_survey(struct apply *apply, const struct older_restart *rest
 /** @param has_returned  the host has reported that it failed */
 void settings_note_turn(struct apply *apply, struct older_restart *restart, const struct host_artifact *row,
                         bool has_returned);
-/** Every host has had its turn. @return false: none has proven the revision, so it is rolled back */
+/** Call this once every host has had its turn.
+ * @return false: no host has proven the revision, so it is rolled back */
 bool settings_conclude(struct apply *apply, struct older_restart *restart);

@@ -30,8 +30,9 @@ struct holder_search {
     struct view *view;
     const struct settings_scope *scope;
     struct arena *arena;
-    const char *holder, *unheard; /* the first host of each kind; NULL: none */
-    bool has_heard;               /* of some host in the scope, since the recovery */
+    /* the first host with a lost revision, and the first that hasn't reported; NULL: none */
+    const char *holder, *unheard;
+    bool has_heard; /* some host in the scope has reported since the recovery */
 };
 
 static void look_at_host(struct holder_search *self, const struct host *host, struct arena *arena)
@@ -78,7 +79,7 @@ static const char *say_loss(struct view *view, const struct settings_scope *scop
                : NULL;
 }
 
-/* @return NULL: it names all */
+/* @return the names of the settings that the request leaves out; NULL: it names them all */
 static const char *name_left_out(const struct revision *base, const struct settings_request *request,
                                  struct arena *arena)
 {

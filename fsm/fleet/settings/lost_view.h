@@ -14,5 +14,6 @@ bool settings_are_lost(struct reader reader, const struct host *host, const stru
 enum error_code settings_check_lost(struct view *view, const struct settings_scope *scope,
                                     const struct settings_request *request, bool is_undo, struct arena *arena,
                                     struct error *error) MUST_USE;
-/** Did its hosts have settings that the cluster has lost? Then its undo would lead to the backup's values. */
+/** Did the change's hosts have settings that the cluster has lost? If so, an undo would restore the
+ * backup's values. */
 bool settings_replaces_lost(const struct restart_request *change);

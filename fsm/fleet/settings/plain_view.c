@@ -12,7 +12,7 @@ static bool is_plain_password(const struct setting *one)
     return one != NULL && !one->is_secret && one->value != NULL && secret_is_likely(one->name, one->value);
 }
 
-/* @param replaced  the setting of that name that gives way to it; may be NULL */
+/* @param replaced the setting of the same name that `one` replaces; may be NULL */
 static bool becomes_readable(const struct setting *one, const struct setting *replaced)
 {
     return replaced != NULL && replaced->is_secret ? !one->is_secret

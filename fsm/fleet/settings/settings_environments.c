@@ -9,7 +9,7 @@
 
 /* --- hosts that had production's settings --- */
 
-/* A host that was moved out of production since has no claim to them. */
+/* A host that has left production since the revision was made has no claim to production's settings. */
 bool settings_find_shared(struct reader reader, const struct host *host, const char *artifact,
                           const char *held, struct arena *arena, struct settings_scope *out)
 {
@@ -26,7 +26,8 @@ bool settings_find_shared(struct reader reader, const struct host *host, const c
            revisions_share_scope(held, out->id);
 }
 
-/* A revision that is no longer stored counts as the oldest that is. @return NULL: none */
+/* A revision that is no longer stored counts as the oldest stored one.
+ * @return NULL: no revision is exposed */
 static const char *find_exposed(const struct settings_scope *scope, const char *held)
 {
     const bool is_stored = text_same(held, scope->completed) || text_same(held, scope->before) ||

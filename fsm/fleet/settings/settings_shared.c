@@ -66,7 +66,8 @@ bool settings_permit_shared(struct apply *apply, const struct settings_scope *sc
     return !apply_refused(apply);
 }
 
-/* A service that leaves keeps a share of its own. That is newer than the others', so they don't miss it. */
+/* A service that stops sharing keeps a share of its own. That share is newer than the others', so they
+ * don't count the service as behind. */
 static void note_share(struct apply *apply, const struct settings_request *request, const char *name,
                        bool is_secret, struct settings_shares *shares)
 {
@@ -96,7 +97,7 @@ void settings_note_shares(struct apply *apply, const struct settings_scope *scop
     settings_write_shares(apply, scope->artifact, id, &shares);
 }
 
-/* --- which services it hasn't reached --- */
+/* --- services that a change hasn't reached --- */
 
 struct search {
     struct reader reader;

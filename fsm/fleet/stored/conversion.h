@@ -7,7 +7,7 @@
 void older_release_hosts(struct apply *apply, const struct older_restart *restart, const char **host_ids,
                          size_t count);
 void older_end_turns(struct apply *apply, const struct older_restart *restart);
-/** Ends its turns, and deletes its record. */
+/** Ends the restart's turns, and deletes its record. */
 void older_drop(struct apply *apply, const struct older_restart *restart);
-/** @param artifact  NULL: a few of any */
+/** Converts the artifact's restarts to plans. @param artifact NULL: a few restarts of any artifacts */
 void older_convert(struct apply *apply, const char *artifact);

@@ -32,14 +32,14 @@ void home_add_plan(struct home *self, const struct plan *earlier, struct arena *
         struct field_pair label = self->labels[i];
         if (!candidate_has_labels(
                 &(struct candidate){.labels = scope->labels, .label_count = scope->label_count}, &label, 1))
-            label.value = "VALUE"; /* it has had several */
+            label.value = "VALUE"; /* the label has had several values */
         if (has_key(scope->labels, scope->label_count, label.key))
             self->labels[kept++] = label;
     }
     self->count = kept;
 }
 
-/* `--all-hosts` says that the home is everywhere, and so is the agent's. */
+/* `--all-hosts` says that the home is everywhere. The agent's home is everywhere too. */
 const char *home_find_loss(const struct home *self, const struct plan *plan)
 {
     const struct plan_target *scope = &plan->stages[plan->stage_count - 1].spec.target;

@@ -109,7 +109,7 @@ const char *start_plan_choose_id(struct apply *apply)
     return id;
 }
 
-/* That of the newest release for these hosts, unless a later one has dropped it. */
+/* Returns the one_per label of the newest release for these hosts, unless a later release has dropped it. */
 static const char *find_one_per(struct apply *apply, const struct restart_request *request)
 {
     const char *plan_ids[PLAN_STARTED_MAX], *label = NULL;
@@ -132,8 +132,9 @@ static const char *find_one_per(struct apply *apply, const struct restart_reques
     return label;
 }
 
-/* A host that fails a new revision returns to the completed one. In an undo of an unfinished one, it returns to that,
- * and from the completed one to its predecessor. */
+/* A host that fails a new revision returns to the completed revision. If it fails an undo, it returns to
+ * the unfinished revision that is being undone. If it fails the completed revision, it returns to that
+ * revision's predecessor. */
 static void join_scope(struct apply *apply, const struct restart_request *request, struct plan *plan)
 {
     struct settings_scope scope = settings_read_scope_of(apply_reader(apply), request, apply->arena);
@@ -212,7 +213,7 @@ void start_plan_restart_worker(struct apply *apply, const struct host *host, con
     plan_save(apply, &plan);
 }
 
-/* --- its end --- */
+/* --- the end of a plan --- */
 
 /* An undo follows, even if no other host has the revision: the scope's newest plan is the one that serves late hosts.
  * Nothing speaks against an unfinished revision that the plan has replaced, so the undo waits for a person before it takes that away. */

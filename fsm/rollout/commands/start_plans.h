@@ -12,11 +12,12 @@ void start_plan_make(struct apply *apply, const struct restart *begun, struct pl
 /** Restarts one worker on one host for the cluster's own reasons. No monitor watches it. */
 void start_plan_restart_worker(struct apply *apply, const struct host *host, const char *artifact,
                                const char *reason);
-/** Continues past what has stopped it. @return false after a refusal */
+/** Resumes the plan past whatever stopped it. @return false after a refusal */
 bool start_plan_resume(struct apply *apply, struct plan *plan, const char *reason);
-/** Its first host has failed, and serves on the earlier revision. */
+/** Rolls the plan back. Call this when its first host has failed, and serves on the earlier revision. */
 void start_plan_roll_back(struct apply *apply, struct plan *plan, const char *reason);
-/** Ends it for good, unless it has been already. Its hosts are counted once more, and then their records go. */
+/** Ends the plan for good, unless it is retired already. Its hosts are counted once more, and then their
+ * records are deleted. */
 void start_plan_retire(struct apply *apply, struct plan *plan, const char *successor);
 /** Deletes the host records of a plan that was replaced, as many as `budget` allows. It does nothing to any other plan. */
 void start_plan_sweep(struct apply *apply, struct plan *plan, uint32_t *budget);

@@ -55,7 +55,7 @@ bool start_plan_awaits_first_host(const struct plan *plan)
            guard_find_blocker(plan) == BLOCKER_EMPTY_SCOPE;
 }
 
-/* @return STOP_NONE: no host holds it up */
+/* @return STOP_NONE: no host holds the plan up */
 static enum restart_stop find_stall(const struct plan *plan, uint64_t now_ms)
 {
     const enum stall stall = budget_find_stall(plan, now_ms);
@@ -70,7 +70,7 @@ static struct start_stand stop_for(enum restart_stop stop, enum plan_blocker blo
     return (struct start_stand){RESTART_STOPPED, stop, blocker};
 }
 
-/* It may only be rebooting, and gets as long as a release's canary. */
+/* A silent first host may only be rebooting, so it gets as long as a release's canary. */
 static bool awaits_first_host(const struct plan *plan)
 {
     return plan_kind(plan)->way_back != BACK_NEVER && plan->current == 0 && count_failed(plan) == 0 &&
@@ -103,7 +103,8 @@ static struct start_stand judge_active(const struct plan *plan, uint64_t now_ms)
     return stop_for(blocker == BLOCKER_FAILED_HOSTS ? STOP_FAILURE : STOP_UNPROVEN, blocker);
 }
 
-/* It is shown as running until the hosts that have waited are done. Hosts that come later don't reopen it, unless they fail. */
+/* A completed plan is shown as running until the hosts that have waited are done. Hosts that come later
+ * don't reopen it, unless they fail. */
 static struct start_stand judge_completed(const struct plan *plan, uint64_t now_ms)
 {
     const bool has_work = plan->start.marks[START_MARK_WAITS] + plan_sum(plan, NODE_OFFERED) > 0;

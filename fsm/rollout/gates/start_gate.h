@@ -6,26 +6,32 @@
 struct start_stand {
     enum restart_phase phase;
     enum restart_stop stop;
-    enum plan_blocker blocker; /* of a stop. BLOCKER_PAUSED and BLOCKER_COMPARING: it stands as it did */
+    /* why the plan stops. With BLOCKER_PAUSED and BLOCKER_COMPARING, `phase` and `stop` are unchanged */
+    enum plan_blocker blocker;
 };
 struct start_stand start_plan_judge(const struct plan *plan, uint64_t now_ms);
 
-/** Is it the undo of a revision that never completed? Its end deletes that one. */
+/** Is the plan the undo of a revision that never completed? If so, the plan's end deletes that revision. */
 bool start_plan_leaves_unfinished(const struct plan *plan);
-/** Does the plan still send this host back if it fails? After the end, that is so until a person has passed it. */
+/** Does the plan still send this host back if it fails? A completed plan does so until an operator has
+ * resumed it past the host. */
 bool start_plan_watches(const struct plan *plan, const struct plan_node *node);
 
-/* The rest answer false or 0 for a release. */
+/* The functions below return false or 0 for a release. */
 
 /** Has a host failed or gone silent, or has the monitor decided? Then no further host gets a turn. */
 bool start_plan_has_trouble(const struct plan *plan);
-/** Has it completed, and a host that came late isn't proven yet, or has failed? */
+/** Has the plan completed, while a host that came late isn't proven yet or has failed? */
 bool start_plan_awaits_late_host(const struct plan *plan);
-/** Does it complete without a further host? A new revision needs one, unless no version has ever served in its scope. */
+/** Can the plan complete without a further host? A new revision needs one, unless no version has ever
+ * served in its scope. */
 bool start_plan_has_nothing_to_do(const struct plan *plan);
-/** Then it can't be resumed, since a completed revision goes to every new host without a proof. */
+/** Has the revision failed on every host? Then the plan can't be resumed, since a completed revision goes
+ * to every new host without a proof. */
 bool start_plan_has_failed_everywhere(const struct plan *plan);
-/** Likewise, while no host can try its new revision, as when all are stopped or drained. */
+/** Is no host able to try the new revision, as when all are stopped or drained? Then the plan can't be
+ * resumed. */
 bool start_plan_awaits_first_host(const struct plan *plan);
-/** When it needs a tick to notice a stall, to look at a late host, or to delete its hosts' records; 0: never. */
+/** Returns when the plan needs a tick to notice a stall, to look at a late host, or to delete its hosts'
+ * records; 0: never. */
 uint64_t start_plan_due_ms(const struct plan *plan, uint64_t now_ms);

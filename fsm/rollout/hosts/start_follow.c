@@ -89,7 +89,8 @@ static bool gives_way_to_settings(const struct seats *seats, const struct seat *
     return false;
 }
 
-/* Its worker hasn't come up with settings that have been replaced since, and its agent would wait for minutes. */
+/* The host's worker hasn't come up with settings that have been replaced since, and its agent would wait
+ * for minutes. */
 static bool starts_in_vain(const struct slots *slots, const struct seat *seat)
 {
     const struct host *host = &slots->seats->host;
@@ -153,7 +154,7 @@ static bool is_admitted(struct slots *slots, struct seat *seat)
 static void give_turn(struct slots *slots, struct seat *seat)
 {
     struct plan *plan = seat->plan;
-    if (seat->node.state == NODE_ACTIVATED) { /* it has lost what the plan had brought */
+    if (seat->node.state == NODE_ACTIVATED) { /* the host has lost what the plan had brought */
         start_move_seat(slots->apply, seat, NODE_PENDING);
         seat->node.ran = false;
     }
@@ -177,7 +178,7 @@ static void give_turn(struct slots *slots, struct seat *seat)
         start_set_mark(seat, START_MARK_REPAIRED);
 }
 
-/* Such a host has its place in the plan already, so it waits in no list. */
+/* A host that gets an order without a turn has its place in the plan already, so it waits in no list. */
 static void send_without_turn(struct slots *slots, struct seat *seat, enum start_move move)
 {
     struct plan *plan = seat->plan;
@@ -190,7 +191,7 @@ static void send_without_turn(struct slots *slots, struct seat *seat, enum start
     seat->refusal = (struct refusal){.is_refused = false};
 }
 
-/* It has missed the completed revision, whose plan this one has replaced. */
+/* The host has missed the completed revision, whose plan was replaced by the seat's plan. */
 static bool needs_way_back_now(const struct slots *slots, const struct seat *seat)
 {
     const struct host_told *told = &slots->seats->row->told;
@@ -213,7 +214,7 @@ void starts_give_order(struct slots *slots)
     struct seat *const first = seats->all + seats->count, *const end = seats->all + seats->total;
     if (first < end)
         start_refresh_row(slots);
-    starts_recall(slots); /* an offer may have taken its slot */
+    starts_recall(slots); /* an offer may have taken the order's slot */
     for (struct seat *seat = first; seat < end; seat++) {
         seat->is_member = start_take_seat(slots, seat);
         if (!seat->is_member)

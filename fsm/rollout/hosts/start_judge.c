@@ -12,7 +12,7 @@
 #include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/turns/standing.h"
 
-#define WARM_MS    15000u /* in which a new worker may still fail its requests */
+#define WARM_MS    15000u /* how long a new worker may still fail its requests */
 #define FAILS_MORE "its new worker passes its probe, but fails more of its requests than the old one"
 
 static bool is_up(const struct seats *seats)
@@ -72,7 +72,7 @@ bool start_host_is_as_well_as_before(const struct seats *seats, const struct sea
            standing_failing(&seats->host, seats->row) <= seat->node.start.failing;
 }
 
-/* After an outage, its peers may need a little longer than it does. */
+/* After an outage, the host's peers may need a little longer to recover than the host. */
 bool start_host_is_settling(const struct seats *seats, const struct seat *seat, uint64_t now_ms)
 {
     const uint64_t well_ms = seat->node.start.well_ms != 0 ? seat->node.start.well_ms : now_ms;
@@ -145,7 +145,8 @@ static void note_arrival(struct apply *apply, struct seat *seat)
     seat->node.has_failed = false;
 }
 
-/* Its worker has restarted for another reason, or an offer has cut its turn short. It may be the first host all the same. */
+/* The host's worker has restarted for another reason, or an offer has cut its turn short. It may still
+ * count as the first host. */
 static void note_arrival_without_turn(struct slots *slots, struct seat *seat)
 {
     struct plan *plan = seat->plan;
@@ -162,7 +163,8 @@ static void note_arrival_without_turn(struct slots *slots, struct seat *seat)
 
 /* --- the end of an order --- */
 
-/* It serves with the revision after all, and may not on its way back. What was held against the revision may have been an outage. */
+/* The host serves with the revision after all, and might not with the earlier one. The failure that was
+ * blamed on the revision may have been an outage. */
 static void take_retry(struct slots *slots, struct seat *seat)
 {
     if (!seat_has_arrived(slots->seats, seat) || !is_up(slots->seats))
@@ -212,9 +214,10 @@ static void take_end(struct slots *slots, struct seat *seat)
         plan->guard.score.detail.signs.cross_check = CROSS_ABANDONED;
 }
 
-/* --- the evidence since --- */
+/* --- the evidence after a turn --- */
 
-/* An undo has no monitor, like a rollback. If all other hosts fail their requests as badly, it isn't the cause. */
+/* An undo has no monitor, like a rollback. If all other hosts fail their requests as badly, the undo isn't
+ * the cause. */
 static bool has_got_worse(const struct slots *slots, const struct seat *seat)
 {
     const struct seats *seats = slots->seats;
@@ -237,8 +240,9 @@ static bool lags_behind_peers(const struct slots *slots, const struct seat *seat
            start_host_keeps_failing(slots->seats, slots->apply->time_ms) && has_better_peer(slots, seat);
 }
 
-/* It may have a fault of its own, so other hosts have their try, as if it had stayed down.
- * While all hosts fail, the first host of an undo keeps its settings, because the rollback of a version may need them. */
+/* The host may have a fault of its own, so other hosts have their try, as if it had stayed down. While all
+ * hosts fail, the first host of an undo keeps its settings, because the rollback of a version may need
+ * them. */
 static bool is_too_sick_to_tell(const struct slots *slots, const struct seat *seat)
 {
     if (seat->node.start.failing != FAILS_NEARLY_ALL || !seat->node.unproven ||
@@ -280,7 +284,8 @@ static const char *find_harm(struct slots *slots, struct seat *seat)
     if (!seat->node.ran && !host_row_has_offer(slots->seats->row) && !host_row_is_changing(slots->seats->row))
         return "its worker hasn't served with those settings";
     const bool had_no_order = !text_same(slots->seats->row->start.plan_id, plan->plan_id);
-    if (!seats_blame(slots->seats, seat) || (had_no_order && !plan->start.is_new)) /* its crashes are older */
+    /* the host's crashes predate the plan */
+    if (!seats_blame(slots->seats, seat) || (had_no_order && !plan->start.is_new))
         return NULL;
     if (neighbour != NULL)
         return arena_printf(slots->apply->arena, "%s has gone down there since", neighbour);
@@ -291,7 +296,7 @@ static const char *find_harm(struct slots *slots, struct seat *seat)
     return guard_find_harm(slots->apply, slots->seats, seat);
 }
 
-/* A completed plan has no monitor either. So a host that comes late is compared with those that have the change. */
+/* A completed plan has no monitor. So a host that comes late is compared with those that have the change. */
 static const char *find_late_harm(const struct slots *slots, const struct seat *seat)
 {
     const struct seats *seats = slots->seats;
@@ -308,7 +313,7 @@ static const char *find_late_harm(const struct slots *slots, const struct seat *
                : NULL;
 }
 
-/* Its agent has put the earlier revision back in force, without an order. */
+/* The host's agent has put the earlier revision back in force, without an order. */
 static bool has_left(const struct seats *seats, const struct seat *seat)
 {
     const struct host_artifact *row = seats->row;
@@ -317,7 +322,8 @@ static bool has_left(const struct seats *seats, const struct seat *seat)
            (!text_same(row->start.plan_id, seat->plan->plan_id) || text_same(row->start.revision, revision));
 }
 
-/* It serves with the revision: its agent has taken that again, or an outage has ended before the host could go back. */
+/* The failed host serves with the revision: its agent has applied it again, or an outage has ended before
+ * the host could go back. */
 static void review_failure_in_place(struct slots *slots, struct seat *seat)
 {
     const struct host_artifact *row = slots->seats->row;
@@ -332,7 +338,7 @@ static void review_failure_in_place(struct slots *slots, struct seat *seat)
     take_retry(slots, seat);
 }
 
-/* That it serves on its way back may only mean that an outage has ended. */
+/* If a failed host serves with the earlier revision, that may only mean that an outage has ended. */
 static void review_return(struct slots *slots, struct seat *seat)
 {
     if (!deserves_second_try(seat) || !start_host_has_returned(slots->seats, seat, slots->apply->time_ms) ||

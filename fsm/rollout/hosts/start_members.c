@@ -103,8 +103,9 @@ void start_find_stage(const struct slots *slots, struct seat *seat)
     seat->changed = true;
 }
 
-/* A host may have returned from the completed revision, or still have production's before its environment's first. One that comes late holds the new revision before
- * its turn, so the plan notes this when it meets the host, too. */
+/* A host may have returned from the completed revision, or may still have production's revision before its
+ * environment gets its first. A late host holds the new revision before its turn, so the plan also notes
+ * the way back when it first meets the host. */
 void start_note_way_back(const struct slots *slots, struct seat *seat)
 {
     const struct seats *seats = slots->seats;
@@ -133,7 +134,8 @@ bool start_take_seat(const struct slots *slots, struct seat *seat)
     const struct seats *seats = slots->seats;
     struct plan *plan = seat->plan;
     if (!start_is_in_scope(slots, plan)) {
-        if (plan->start.is_new && plan_is_under_way(plan)) /* it may hold a revision that this plan drops */
+        /* the host may hold a revision that this plan drops */
+        if (plan->start.is_new && plan_is_under_way(plan))
             settings_note_exposure(slots->apply, &seats->host, plan->artifact.name);
         return false;
     }
@@ -148,7 +150,7 @@ bool start_take_seat(const struct slots *slots, struct seat *seat)
     return seat->there;
 }
 
-/* It is up again without the revision. Its next try counts, so it gets only one. */
+/* The host is up again without the revision. Its next try counts, so it gets only one. */
 static bool is_up_again(const struct slots *slots, const struct seat *seat)
 {
     const struct seats *seats = slots->seats;

@@ -5,7 +5,7 @@
 #include "fsm/fleet/evidence.h"
 #include "fsm/rollout/hosts/starts.h"
 
-/* @return the row in `out`; NULL: there is none */
+/* @return the artifact's row within `out`; NULL: there is none */
 static struct host_artifact *read_row(const struct slots *slots, struct host *out)
 {
     return slots->seats->row != NULL &&
@@ -60,7 +60,8 @@ void start_send_order(struct slots *slots, struct seat *seat, const char *revisi
     write_row(slots, &host, row);
     const struct node_budget before = seat->node.budget;
     slots_take(slots, seat);
-    if (seat->node.state != NODE_OFFERED) { /* how it is now is this plan's doing, and no excuse for it */
+    /* this plan caused the host's current state, so that state is no excuse */
+    if (seat->node.state != NODE_OFFERED) {
         seat->node.budget.was_down = before.was_down;
         seat->node.budget.was_crashing = before.was_crashing;
     }

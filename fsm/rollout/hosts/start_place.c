@@ -10,9 +10,10 @@
 #include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/wanted/wanted_revision.h"
 
-#define RETURN_START_MS 10000u /* in which a host that has failed may still be starting its earlier worker */
-#define LATE_LOOK_MS    5000u  /* at a host whose verdict depends on its peers, since they send it no news */
-#define RETURN_LOOK_MS  2000u  /* at a host that has to go back, and has found no slot */
+#define RETURN_START_MS 10000u /* how long a failed host may still be starting its earlier worker */
+/* how often to check a host whose verdict depends on its peers, since they send it no news */
+#define LATE_LOOK_MS    5000u
+#define RETURN_LOOK_MS  2000u /* how often to check a host that has to go back, and has found no slot */
 
 /* After the last host that only fails its requests, a round finds those that are down (guard_hurries_host()). */
 void start_set_mark(struct seat *seat, enum start_mark mark)
@@ -23,7 +24,7 @@ void start_set_mark(struct seat *seat, enum start_mark mark)
     plan->revision += was_failing && plan->start.is_cure && plan->start.marks[START_MARK_FAILING] == 0;
 }
 
-/* The host is there, but can't take its turn yet. One that has been called is only a moment from it. */
+/* The host is there, but can't take its turn yet. A host that has been called is about to take it. */
 static bool is_put_off(const struct slots *slots, const struct seat *seat)
 {
     const struct plan *plan = seat->plan;
@@ -33,7 +34,7 @@ static bool is_put_off(const struct slots *slots, const struct seat *seat)
            !slots_is_away(slots) && (plan_is_under_way(plan) || plan_kind(plan)->serves_late_hosts);
 }
 
-/* One that was failing nearly everything needs only a good rate, as when it hurries. */
+/* A host that was failing nearly all requests needs only a good rate, as when it hurries. */
 static bool is_on_late_trial(const struct slots *slots, const struct seat *seat)
 {
     const struct seats *seats = slots->seats;
@@ -113,7 +114,8 @@ static void follow_proof(const struct slots *slots, struct seat *seat)
     if (node->stage != PLAN_STAGE_NONE && node->state == NODE_PENDING && !node->called &&
         plan->start.is_cure && guard_find_hurry_ms(seats, plan) > now_ms) {
         (void)plan_proof_set_timer(slots->apply, plan, node, guard_find_hurry_ms(seats, plan));
-        node->answers = seat->changed = true; /* or the timer wouldn't have it compared */
+        /* otherwise the timer wouldn't trigger a comparison of the host */
+        node->answers = seat->changed = true;
     }
     if (node->stage == PLAN_STAGE_NONE || node->state == NODE_PENDING || runs ||
         !start_plan_watches(plan, node))
@@ -198,7 +200,7 @@ static void place_seat(struct slots *slots, struct seat *seat)
         plan_node_save(apply, plan, node);
 }
 
-/* @param keeps_slot  so that a host which the plan has stopped counts until it serves again */
+/* @param keeps_slot keeps a host that the plan has stopped in the budget until it serves again */
 static void leave_plan(struct apply *apply, struct plan *plan, struct plan_node *node, bool keeps_slot)
 {
     plan_node_mark(plan, node, START_MARK_NONE);

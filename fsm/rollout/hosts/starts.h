@@ -9,9 +9,10 @@
 bool start_has_order(const struct seats *seats, const struct seat *seat);
 bool start_host_is_silent(const struct host *host);
 bool start_is_in_scope(const struct slots *slots, const struct plan *plan);
-/** It was down before settings that serve elsewhere, and still is. */
+/** Was the host down before it got settings that work elsewhere, and is it still down? */
 bool start_is_excused(const struct seat *seat);
-/** It failed nearly all requests before its turn, so its failure since says nothing about the change. */
+/** Did the host fail nearly all requests before its turn? Then its failure since says nothing about the
+ * change. */
 bool start_host_stays_sick(const struct seat *seat);
 bool start_take_seat(const struct slots *slots, struct seat *seat);
 void start_find_stage(const struct slots *slots, struct seat *seat);
@@ -22,7 +23,8 @@ void start_retry_sick_host(const struct slots *slots, struct seat *seat);
 
 /** Takes back an order that the host may not carry out now, or for which it has no slot. */
 void starts_recall(struct slots *slots);
-/** Judges what has come of the host's turns, and gives it the next order. Its offers have had their say. */
+/** Judges what has come of the host's turns, and gives it the next order. Call this after the host's
+ * offers are decided. */
 void starts_give_order(struct slots *slots);
 struct wanted_start start_find_wish(const struct slots *slots, const struct seat *seat);
 bool start_host_is_free(const struct slots *slots, const struct seat *seat, bool is_urgent);
@@ -32,7 +34,7 @@ const char *start_find_way_back(const struct seat *seat);
 
 /** Files the seats as they are now, and saves them. */
 void starts_place(struct slots *slots);
-/** The host was removed from the fleet. */
+/** Takes a host that was removed from the fleet out of the plan. */
 void starts_forget_host(struct apply *apply, struct plan *plan, const char *host_id);
 void start_set_mark(struct seat *seat, enum start_mark mark);
 
@@ -40,11 +42,13 @@ void start_set_mark(struct seat *seat, enum start_mark mark);
 
 /** Reads the host's row again, since offers and questions change only the stored one. */
 void start_refresh_row(struct slots *slots);
-/** Gives the order and its slot to a host that has been admitted. @param revision  NULL: it keeps its own */
+/** Gives the order and its slot to a host that has been admitted.
+ * @param revision  NULL: the host keeps its revision */
 void start_send_order(struct slots *slots, struct seat *seat, const char *revision);
-/** The host gets its order no more, unless it waits with it: then it says when its wait has ended. */
+/** Stops sending the order to the host. A host that is waiting keeps the order, so that it reports when
+ * its wait has ended. */
 void start_hold_order(struct slots *slots, bool is_waiting);
-/** Its crashes so far no longer count. */
+/** Begins a new trial, so that the host's crashes so far no longer count. */
 void start_renew_trial(struct slots *slots);
 /** Outside a turn, the host is no longer given this revision. */
 void start_note_refusal(struct slots *slots, const char *revision);
@@ -55,16 +59,16 @@ void start_note_refusal(struct slots *slots, const char *revision);
 void start_judge_host(struct slots *slots, struct seat *seat);
 /** Has an outage failed the host, and ended on the hosts that have the change? */
 bool start_host_has_outlived_outage(const struct slots *slots, const struct seat *seat);
-/** Is it down, or does it fail nearly all its requests? Then a restart costs nothing. */
+/** Is the host down, or does it fail nearly all its requests? Then a restart costs nothing. */
 bool start_host_is_hopeless(const struct seats *seats);
-/** It passes its probe, and fails nearly all requests. */
+/** Does the host pass its probe, but fail nearly all requests? */
 bool start_host_only_fails_requests(const struct seats *seats);
-/** The same, and its start doesn't explain that. */
+/** As start_host_only_fails_requests(), but only once the worker has had time to warm up. */
 bool start_host_keeps_failing(const struct seats *seats, uint64_t now_ms);
-/** Do its failing requests keep it from being proven? */
+/** Do the host's failing requests keep it from being proven? */
 bool start_host_is_doubtful(const struct seats *seats, const struct seat *seat);
 bool start_host_is_as_well_as_before(const struct seats *seats, const struct seat *seat);
-/** Is it too early to say whether it serves on its way back? */
+/** Is it too early to say whether the host serves with the earlier revision? */
 bool start_host_is_settling(const struct seats *seats, const struct seat *seat, uint64_t now_ms);
 /** Has a host that failed gone back, and does it serve there? */
 bool start_host_has_returned(const struct seats *seats, const struct seat *seat, uint64_t now_ms);

@@ -5,7 +5,7 @@
 #include "fsm/fleet/host.h"
 #include "fsm/rollout/record/plan.h"
 
-/* Of a release: */
+/* A release's stages, and the share of a stage's hosts that must be proven. */
 #define GUARD_STAGES         4u
 #define GUARD_PROVEN_PERCENT 95u
 extern const char *const guard_stage_ids[GUARD_STAGES];
@@ -20,40 +20,45 @@ enum plan_way_back {
 };
 
 struct plan_kind {
-    enum order_type order; /* that it gives. Plans of each order have their own records, indexes and events */
+    /* the type of order that the plan gives. Each type has its own records, indexes and events */
+    enum order_type order;
     /** Has the host what the plan brings? @param on  the version by which plans place it */
     bool (*has_arrived)(const struct plan *plan, const struct plan_node *node,
                         const struct host_artifact *row, const char *on);
     enum plan_way_back way_back;
     const char *const *stage_ids;
     uint32_t stage_count;
-    uint64_t later_seconds; /* for which hosts after the first are proven, at most; 0: as long as the first */
-    bool waits_for_proof;   /* of one host before the next goes; otherwise only until it serves */
-    uint64_t proven_percent; /* of a stage's hosts, for it to pass */
-    bool has_signs;          /* of harm on the first host, and their cross-check */
-    bool serves_late_hosts;  /* after its end; otherwise only those that waited for a window or a hold */
+    uint64_t later_seconds; /* the longest proof for hosts after the first; 0: as long as for the first */
+    /* a host must be proven before the next one starts; otherwise it only has to serve */
+    bool waits_for_proof;
+    uint64_t proven_percent; /* the share of a stage's hosts that must be proven for the stage to pass */
+    bool has_signs;          /* the plan looks for signs of harm on the first host, and cross-checks them */
+    /* a completed plan serves any late host; otherwise only hosts that waited for a window or a hold */
+    bool serves_late_hosts;
     bool hurries_repairs;
     bool
-        keeps_history; /* of what it brings, for later plans and views: doubts, charts, and how it does afterwards */
+        /* records what the plan brings, for later plans and views: doubts, charts, and how it does
+         * afterwards */
+        keeps_history;
     /* Wording, for the two workers that a monitor compares; NULL: their versions name them. */
     const char *old_name, *new_name;
 };
 
 const struct plan_kind *plan_kind(const struct plan *plan);
-/** Gives a new plan its kind. @param revision  that it brings; NULL: it is a restart */
+/** Gives a new plan its kind. @param revision the settings that the plan brings; NULL for a restart */
 void plan_take_start_kind(struct plan *plan, const char *revision);
 bool plans_are_of_one_kind(const struct plan *a, const struct plan *b);
-/** Short for its row `order`: is it a change of settings or a restart? */
+/** Is the plan a change of settings or a restart? That is, is its kind's `order` ORDER_OF_START? */
 bool plan_orders_starts(const struct plan *plan);
 
 /** The order in a host's row that plans of one kind give. */
 struct order {
-    const char *plan_id; /* whose order is the newest; NULL: there was none */
+    const char *plan_id; /* the plan that gave the newest order; NULL: there was no order */
     uint64_t given_ms;
-    bool is_open;      /* the host has yet to carry it out */
-    bool is_waiting;   /* with it, for a window or a hold */
-    bool is_under_way; /* the host may have stopped its worker for it */
-    bool is_rollback;  /* of a release */
+    bool is_open;      /* the host has yet to carry out the order */
+    bool is_waiting;   /* the host has the order, and waits for a window or a hold */
+    bool is_under_way; /* the host may have stopped its worker for the order */
+    bool is_rollback;  /* the order rolls back a release */
 };
 /** @param row  may be NULL */
 struct order plan_read_order(const struct plan *plan, const struct host *host,

@@ -8,7 +8,7 @@
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
 
-#define OLDER_PLANS_MAX 4096u /* staging may have had so many releases since production's last */
+#define OLDER_PLANS_MAX 4096u /* staging may have had this many releases since production's last */
 
 /* --- the previous plans --- */
 
@@ -141,7 +141,8 @@ static bool yields_to_policy(const struct bequest *self, const struct plan *earl
            (least != NULL && policy_setting_falls_short(theirs, &least->settings, setting));
 }
 
-/* Of several values, the lowest ceiling counts, and the newest name. But one label can't protect the partners of another. */
+/* If the earlier plans differ, the lowest ceiling wins, or the newest name. But one one_per label can't
+ * protect the partners of another. */
 static void inherit_setting(struct bequest *self, enum policy_setting setting, struct policy_settings *shaped)
 {
     const enum heritage_kind kind = setting == POLICY_ONE_PER ? HERITAGE_ONE_PER : HERITAGE_GUARD;

@@ -16,15 +16,15 @@ enum heritage_kind {
 struct heritage {
     struct arena arena;
     const struct plan *plan;
-    struct plan *newest, *end; /* started plans that may share a host with it */
+    struct plan *newest, *end; /* started plans that may share a host with `plan` */
 };
 
 void heritage_init(struct heritage *self, struct reader reader, const struct plan *plan);
 void heritage_done(struct heritage *self);
 bool heritage_is_previous(const struct heritage *self, const struct plan *earlier, enum heritage_kind kind);
-/** Is it guarded, and neither a rehearsal nor a removal? */
+/** Is the plan guarded, and neither a rehearsal nor a removal? */
 bool heritage_is_release(const struct plan *plan);
 
 /** Gives a new plan the safeguards that it leaves out, unless its policies will. Since level 8.
- * @return why it has to name one itself; NULL: it doesn't */
+ * @return why the plan must name a safeguard itself; NULL: it needn't */
 const char *heritage_hand_down(struct reader reader, const struct policy_rules *rules, struct plan *plan);

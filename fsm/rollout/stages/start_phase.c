@@ -17,7 +17,7 @@ void start_plan_record(struct apply *apply, const struct plan *plan, const char 
     restart_record_event(apply, &shown, event_name, action, outcome, output_remove(reason, apply->arena));
 }
 
-/* --- why it has stopped --- */
+/* --- why a plan has stopped --- */
 
 static const char *say_last_host(struct apply *apply, const struct plan *plan)
 {
@@ -82,7 +82,7 @@ static const char *say_stop(struct apply *apply, const struct plan *plan, struct
     return say_blocker(plan, stand.blocker, apply->arena);
 }
 
-/* --- its changes --- */
+/* --- changes of phase --- */
 
 static void show_phase(struct apply *apply, struct plan *plan, enum restart_phase phase,
                        enum restart_stop stop, const char *why)

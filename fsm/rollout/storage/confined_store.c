@@ -82,7 +82,7 @@ static bool is_trying(const struct plan *plan)
             plan_sum(plan, NODE_ACTIVATED) + plan_sum(plan, NODE_SUPERSEDED) == 0);
 }
 
-/* The host has said nothing against it. */
+/* Whether the host's agent can confine workers, and hasn't reported that it doesn't. */
 static bool may_confine(const struct host *host)
 {
     return !host->is_unconfined && semver_meets(host->agent_version, ">=0.8.0");

@@ -13,11 +13,11 @@
 struct host;
 struct host_artifact;
 
-/** Before the plan's first stage opens. */
+/** Call this before the plan's first stage opens. */
 void confined_note_start(struct apply *apply, const struct plan *plan);
-/** The host runs the plan's version, and the plan has yet to count it. */
+/** Call this when the host runs the plan's version, before the plan has counted the host. */
 void confined_note_run(struct apply *apply, const struct plan *plan, const struct host *host,
                        const struct host_artifact *row);
-/** For the offer in that row. */
+/** Whether the offer in the host's row asks for confinement. */
 bool confined_applies(struct reader reader, const struct plan_artifact *file, const struct host *host,
                       const struct host_artifact *row, struct arena *arena);

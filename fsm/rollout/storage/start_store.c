@@ -6,7 +6,7 @@
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
 
-#define SEARCH_HOSTS_MAX 256u /* that are read to name ten of them */
+#define SEARCH_HOSTS_MAX 256u /* how many hosts are read to name ten of them */
 
 static const struct field ids_fields[] = {
     ROW(start_ids, ids, FIELD_TEXTS, .count_offset = offsetof(struct start_ids, count),
@@ -91,7 +91,7 @@ void start_delete_node(struct apply *apply, struct plan *plan, const struct plan
     plan->node_count--;
 }
 
-/* --- its hosts, for people --- */
+/* --- a plan's hosts, for display --- */
 
 static void add_name(struct restart_hosts *hosts, const char *host_id, const char *detail,
                      struct arena *arena)
@@ -120,7 +120,7 @@ struct naming {
     uint32_t seen;
 };
 
-/* @return NULL: it is done, or its turn is yet to come */
+/* @return NULL: the host is done, or its turn is yet to come */
 static struct restart_hosts *choose_list(const struct naming *self, const struct plan_node *node)
 {
     if (node->state == NODE_FAILED)

@@ -17,7 +17,7 @@ struct start_ids {
 };
 
 struct store_key start_key(const char *plan_id);
-/* With "", each of these two is the prefix of all. */
+/* With "", start_busy_key() and start_newest_key() return the prefix of all their keys. */
 struct store_key start_busy_key(const char *artifact);
 struct store_key start_newest_key(const char *scoped_name);
 
@@ -26,7 +26,7 @@ struct start_ids start_read_ids(struct reader reader, struct store_key key, stru
 void start_write_ids(struct apply *apply, struct store_key key, const struct start_ids *ids);
 struct store_key start_group_key(const char *group);
 
-/** Keeps the list of busy plans in step with one that is being written. */
+/** Keeps the list of busy plans in step with a plan that is being written. */
 void start_file(struct apply *apply, const struct plan *plan);
 /** Deletes the record of a host that has no slot, timer or place in a list. */
 void start_delete_node(struct apply *apply, struct plan *plan, const struct plan_node *node);
@@ -38,6 +38,6 @@ struct start_census {
     uint64_t restarted;
     struct restart_hosts current, failed, skipped;
 };
-/** @param names  also reads the records of the first hosts of each list */
+/** @param names whether to name the first hosts of each list too, which reads their records */
 struct start_census start_count_hosts(struct reader reader, const struct plan *plan, bool names,
                                       struct arena *arena);

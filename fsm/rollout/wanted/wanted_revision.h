@@ -11,20 +11,20 @@
 #define WANTED_RETURNS_MAX 3u
 
 struct start_picture {
-    bool is_open; /* the plan, for this host */
+    bool is_open; /* the plan still watches this host */
     bool has_arrived, has_failed;
     bool has_way_back;
-    bool is_sent_back;  /* for a cross-check */
-    bool had_turn;      /* and needs no other to get the revision again */
-    bool is_hopeless;   /* it is down, or fails nearly all requests */
-    uint64_t returns;   /* that it has been ordered so far */
-    uint64_t failed_ms; /* from its failure to the end of its last order */
-    uint64_t rested_ms; /* since its last order ended */
+    bool is_sent_back;  /* the host is sent back for a cross-check */
+    bool had_turn;      /* the host has had its turn, and needs no other to get the revision again */
+    bool is_hopeless;   /* the host is down, or fails nearly all requests */
+    uint64_t returns;   /* how often the host has been ordered back so far */
+    uint64_t failed_ms; /* the time from the host's failure to the end of its last order */
+    uint64_t rested_ms; /* the time since the host's last order ended */
 };
 
 struct wanted_start {
     enum start_move { START_STAY, START_IN_TURN, START_BACK, START_AGAIN } move;
-    uint64_t later_ms; /* after which the answer changes without any news; 0: it doesn't */
+    uint64_t later_ms; /* the answer changes after this long without any news; 0: it doesn't change */
 };
 
 struct wanted_start wanted_revision(const struct start_picture *host);

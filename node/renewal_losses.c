@@ -16,8 +16,8 @@
 #include "node/renewal.h"
 #include "node/security/identity.h"
 
-#define FOLLOWS_MS                                                                                           \
-    600000u /* an agent keeps no connection for longer, and meets a new authority with its next */
+/* An agent keeps no connection longer than this, and sees a new authority on its next connection. */
+#define FOLLOWS_MS  600000u
 #define ARENA_BYTES (16u << 20)
 static_assert(HOST_AUTHORITY_BYTES == AUTHORITY_PIN_BYTES, "a host's record holds a pin");
 
@@ -60,7 +60,8 @@ struct search {
     json_t *answering, *silent;
 };
 
-/** An agent of 0.7.0 doesn't say what it trusts. One that names neither authority trusts a proxy's, or the leader's own. */
+/** An agent of 0.7.0 doesn't say which authority it trusts. An agent that names neither authority trusts a
+ * proxy's authority, or the leader's own. */
 static bool is_lagging(const struct search *self, const struct host *host)
 {
     const struct renewal_picture *picture = self->picture;
@@ -89,7 +90,7 @@ static bool host_visit(void *context, struct span key, struct span value)
     return is_read;
 }
 
-/** The key's file is no older than the renewal. In doubt, that was just now. */
+/** The key's file is no older than the renewal. If in doubt, assumes that the renewal has just happened. */
 static uint64_t find_renewed_ms(const struct renewal_picture *picture)
 {
     char path[PATH_TEXT_BYTES];

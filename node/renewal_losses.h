@@ -16,7 +16,7 @@ struct view;
 struct renewal_picture {
     char previous[AUTHORITY_PIN_BYTES]; /* see authority_previous_pin() */
     char named[AUTHORITY_PIN_BYTES];    /* the authority that the state names */
-    bool lacks_named;                   /* it has neither that one nor a later one */
+    bool lacks_named;                   /* the leader has neither the `named` authority nor a later one */
     bool loses_secrets, has_hosts;
     const char *tls_dir;
     uint64_t wall_ms;

@@ -23,7 +23,7 @@ struct look {
     struct arena arena;
 };
 
-/* The next look finds again whatever wasn't committed. */
+/* The next scan of the state finds whatever wasn't committed. */
 static void on_committed(void *context, const struct outcome *outcome)
 {
     struct resealing *self = context;

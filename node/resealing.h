@@ -12,9 +12,10 @@
 struct node;
 
 struct resealing {
-    uint64_t index, at_ms; /* of the state at the last look; not before, unless the level has changed */
-    uint32_t level;        /* at the last look */
-    uint32_t under_way;    /* commands */
+    /* The applied index at the last scan, and the earliest time of the next unless the level changes. */
+    uint64_t index, at_ms;
+    uint32_t level;     /* the cluster's level at the last scan */
+    uint32_t under_way; /* the number of commands in flight */
 };
 
 /** Call it in each background pass. */

@@ -22,8 +22,9 @@ void hint_read_output(struct hint *self, struct keeper_log *log, const char *out
 {
     static const char line[] = "edged: " HINT_SUDO "\n";
     self->saw_sudo |= hint_blames_sudo(output, length);
-    self->saw_refusal |= contains(output, length, "ermission denied") || /* in either case */
-                         contains(output, length, "peration not permitted");
+    /* matches an upper- or lower-case P. */
+    self->saw_refusal |=
+        contains(output, length, "ermission denied") || contains(output, length, "peration not permitted");
     if (!self->saw_sudo || self->is_logged ||
         log->in_line) /* a secret that is cut in two couldn't be masked */
         return;

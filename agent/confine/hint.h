@@ -7,15 +7,16 @@
 
 #define HINT_SUDO "sudo needs `confine: false` in edged.yaml"
 
-/** Of one start; all zero at first. */
+/** The signs seen since the command last started. Initialize to zero. */
 struct hint {
     bool saw_sudo, saw_refusal;
     bool is_logged;
 };
 
-/** Whether sudo says here that it can't gain privileges, and would gain them without confinement. */
+/** Whether the output has sudo's complaint that it can't gain privileges, and confinement is the cause. */
 bool hint_blames_sudo(const char *output, size_t length);
-/** After this output has been written to the log. sudo gets a line there, since its caller may hang rather than exit. */
+/** Call after writing the output to the log. A hint about sudo is logged at once, since sudo's caller may
+ * hang rather than exit. */
 void hint_read_output(struct hint *self, struct keeper_log *log, const char *output, size_t length);
-/** Adds to the reason of a failure. @param bytes  of the room that `reason` is in */
+/** Appends the hint to the reason for a failure. @param bytes  the size of the buffer `reason` */
 void hint_add_to_reason(const struct hint *self, char *reason, size_t bytes);

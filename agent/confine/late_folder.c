@@ -26,7 +26,7 @@ struct listing {
     char *found;
 };
 
-/** Asks no file server, since one that is down would block the caller, and triggers no automount. @return false: it is no folder */
+/** Asks no file server, since one that is down would block the caller, and triggers no automount. @return false: the entry isn't a folder */
 static bool identify(const char *parent, const char *name, struct statx *status, char out[IDENTITY_BYTES])
 {
     char path[PATH_MAX + NAME_MAX + 1];
@@ -70,7 +70,7 @@ static void record_folder(void *context, const char *name)
         bytes_append(self->record, identity, strlen(identity) + 1);
 }
 
-/** In /tmp or the user's own folders, others come and go all the time. */
+/** /tmp and the user's own folders aren't watched, because folders come and go there all the time. */
 static bool is_watched(const char *parent)
 {
     return strncmp(parent, PACKAGED_PARENTS, strlen(parent)) == 0 || access(parent, W_OK) != 0;
@@ -122,7 +122,7 @@ static void compare_folder(void *context, const char *name)
         memcpy(self->found, path, sizeof path);
 }
 
-/* Through the keeper's root, since an agent that systemd has restarted has other mounts. */
+/* Looks through the keeper's root, since an agent that systemd has restarted sees different mounts. */
 void late_folder_find(pid_t keeper, char out[KEEPER_REASON_BYTES])
 {
     char path[64];

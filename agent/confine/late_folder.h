@@ -13,9 +13,11 @@
 #include "agent/confine/landlock.h"
 #include "agent/worker/keeper.h"
 
-/** In a keeper, before it forks a worker. */
+/** Clears the record of folders. Call in a keeper, before it forks a worker. */
 void late_folder_forget(void);
-/** In that child, once everything is hidden and before the rules are added. */
+/** Call in the worker's process, once everything is hidden and before the Landlock rules are added. */
 void late_folder_record(const struct landlock *rules);
-/** In the agent. @param out  the first such folder, fit to be shown; "": there is none, or the worker isn't confined */
+/** Call in the agent.
+ * @param out  the first folder that appeared after the worker's start, fit to be shown; "" if there is
+ * none, or the worker isn't confined */
 void late_folder_find(pid_t keeper, char out[KEEPER_REASON_BYTES]);

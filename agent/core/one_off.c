@@ -31,7 +31,7 @@ void one_off_end(struct unit_core *self, enum one_off_state state, const char *d
     self->has_news = true;
 }
 
-/** @return NULL: it may start */
+/** @return why the command can't start, or NULL if it can */
 static const char *find_obstacle(const struct unit_core *self, const struct unit_wishes *wishes)
 {
     const struct unit_report *report = &self->report;

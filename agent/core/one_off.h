@@ -11,7 +11,7 @@ struct unit_core;
 struct unit_wishes;
 
 struct one_off_wish {
-    char id[ONE_OFF_ID_BYTES]; /* "": there is none */
+    char id[ONE_OFF_ID_BYTES]; /* "" if no command is ordered */
     enum one_off_verb verb;
     char command[NAME_BYTES_MAX + 1], version[ARTIFACT_VERSION_BYTES_MAX + 1];
     char arguments[ONE_OFF_ARGUMENT_BYTES_MAX + ONE_OFF_ARGUMENTS_MAX]; /* with a NUL after each */
@@ -19,18 +19,18 @@ struct one_off_wish {
     uint64_t seconds;
 };
 
-/** The newest one. */
+/** The state of the newest one-off command. */
 struct one_off_report {
-    char id[ONE_OFF_ID_BYTES]; /* "": there was none */
+    char id[ONE_OFF_ID_BYTES]; /* "" if no command has been ordered */
     enum one_off_state state;
-    char sha256[SHA256_TEXT_BYTES]; /* of its version */
+    char sha256[SHA256_TEXT_BYTES]; /* the digest of the command's version */
     char detail[ONE_OFF_DETAIL_BYTES];
     uint32_t exit_code;
 };
 
 enum one_off_step { ONE_OFF_REST, ONE_OFF_SPAWN, ONE_OFF_SIGNAL };
 
-/** Keeps the artifact's order among those of a node's answer, or forgets the last one. */
+/** Stores this artifact's order from a node's answer. If the answer has none, forgets the previous order. */
 void one_off_take_answer(struct one_off_wish *self, const char *artifact, const struct one_off_order *orders,
                          size_t count);
 /** Updates the core's report. @return what the driver has to do now */

@@ -28,7 +28,7 @@ static bool is_way_back(const struct unit_core *self)
            sides_hold(self, &journal->now, revisions->fallback);
 }
 
-/* --- beside, or stop first --- */
+/* --- whether the new worker can start beside the old one --- */
 
 static bool has_ports(const struct version_traits *traits)
 {
@@ -99,7 +99,7 @@ void sides_direct(const struct unit_core *self, const struct unit_event *event, 
     action->only_signals = self->state == STATE_RETIRING && sides->signalled_ms == 0;
     action->stops_both = !is_aside && (self->state == STATE_LEAVE_STOPPING || find_conflict(self) != NULL ||
                                        sides->past == SPARE_IS_UNUSED);
-    if (is_aside && has_spare(self) && sides->routed_ms != 0) /* its last requests */
+    if (is_aside && has_spare(self) && sides->routed_ms != 0) /* let the spare finish its last requests */
         action->delay_ms = amount_above(sides->routed_ms + find_grace_ms(self), event->now_ms);
 }
 
@@ -118,7 +118,7 @@ void sides_note_stop(struct unit_core *self)
         self->journal.is_second = false;
 }
 
-/** It gets one look. If it isn't up then, a fresh worker replaces it. */
+/** A reused spare is checked only once. If it isn't up then, a fresh worker replaces it. */
 bool sides_find_it_stale(const struct unit_core *self, const struct unit_event *event)
 {
     const struct keeper_status *worker = &event->look.worker;
@@ -160,7 +160,8 @@ static uint64_t find_stay_ms(const struct unit_core *self)
     return amount_max(find_grace_ms(self), is_way_back(self) ? self->loaded.warm_ms : 0);
 }
 
-/** A way back also stays while the cluster may still ask for it, or the worker in use is down. */
+/** A spare that is kept for a rollback also stays while the cluster may still ask for it, or while the
+ * worker in use is down. */
 bool sides_must_retire(const struct unit_core *self, const struct unit_event *event)
 {
     const struct sides *sides = &self->sides;
@@ -175,7 +176,7 @@ bool sides_must_retire(const struct unit_core *self, const struct unit_event *ev
              !(is_unproven && is_way_back(self))));
 }
 
-/** It is asked to end, and cleared away later, so that the worker in use stays watched. */
+/** The spare is only signalled at first, and cleaned up later, so that the worker in use stays watched. */
 enum unit_state after_retiring(struct unit_core *self, const struct unit_event *event)
 {
     if (has_failed(event))

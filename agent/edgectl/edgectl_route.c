@@ -72,7 +72,8 @@ static void remove_other_port(void *context, const char *name)
         (void)path_error(self->error, path);
 }
 
-/** The folder then has one file, whose name is the port. nginx runs as another user, and must see it. */
+/** Leaves one file in the folder, named after the port. nginx runs as another user, and must be able to
+ * see the file. */
 static enum error_code route_nginx(const char *folder, const char *port, struct error *error)
 {
     struct marks marks = {folder, port, error};

@@ -1,5 +1,5 @@
 /* A spare that gets its users back is a new process to the cluster. Otherwise its old errors would be the next release's baseline.
- * The file `comeback` in its run folder has that for the next agent. */
+ * The file `comeback` in its run folder passes this on to the next agent. */
 #include <string.h>
 
 #include "agent/install/unit_internal.h"
@@ -31,7 +31,8 @@ static void store(const struct unit *self)
     path_join(path, self->keepers->worker, "comeback");
     bytes_init(&packed, 0);
     schema_pack(&schema, &self->comeback, &packed);
-    (void)!disk_small_write(path, bytes_span(&packed), &(struct error){0}); /* it is only a baseline */
+    /* Losing the file only affects a baseline. */
+    (void)!disk_small_write(path, bytes_span(&packed), &(struct error){0});
     bytes_done(&packed);
 }
 

@@ -1,7 +1,7 @@
 /* Lists the versions that the default confinement holds for, in CONFINE_FOLDER. Agents of 0.7.0 leave that folder alone.
  *
  * A version is listed as it arrives, before its first command, and only if this host confines at that time. So a version that has
- * run here unconfined stays so, whatever becomes of the agent, its settings or the kernel. After its rollback, it is as good as new. */
+ * run here unconfined stays so, whatever becomes of the agent, its settings or the kernel. A version that was rolled back counts as new again. */
 #include <string.h>
 #include <unistd.h>
 

@@ -18,8 +18,8 @@
 /* Not fuzzed. Input: the agent's own record, and an exit code that its keeper has written */
 
 #define RECORD_FILE "one-off.order"
-#define SHOWN_FILE  "shown" /* in the run folder, while its output may leave the host */
-#define HEAD_WORDS  7u      /* of the keeper's command line, before the command's arguments */
+#define SHOWN_FILE  "shown" /* exists in the run folder while the command's output may leave the host */
+#define HEAD_WORDS  7u      /* words on the keeper's command line before the command's arguments */
 
 struct record {
     const char *id, *sha256;
@@ -32,7 +32,7 @@ static const struct field record_fields[] = {
 };
 static const struct schema record_schema = SCHEMA("one-off record", struct record, record_fields);
 
-/** @param run  gets its run folder @return false: there was none */
+/** @param run  gets the command's run folder @return false if no command is on record */
 static bool read_record(const char *folder, struct one_off_report *out, char run[PATH_TEXT_BYTES])
 {
     char path[PATH_TEXT_BYTES];
@@ -81,7 +81,7 @@ static enum error_code write_record(struct unit *self, struct error *error)
     return is_written ? file_make(path, span_text(""), 0640, true, error) : error->code;
 }
 
-/* --- its life --- */
+/* --- starting, watching and stopping the command --- */
 
 static enum error_code check_command(const struct unit *self, const struct one_off_wish *wish,
                                      struct error *error)
@@ -166,7 +166,7 @@ bool one_offs_tend(struct unit *self)
     return is_new || own->state != before;
 }
 
-/* --- its output --- */
+/* --- the command's output --- */
 
 bool one_offs_find_output(const char *folder, const char *id, char run[PATH_TEXT_BYTES])
 {

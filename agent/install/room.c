@@ -17,15 +17,16 @@
 #include "base/clock.h"
 #include "base/logger.h"
 
-#define MARGIN_BYTES     (1024u * 1024u) /* for what an archive doesn't tell, such as folders and the seal */
+/* For space that an archive's size doesn't show, such as folders and the seal. */
+#define MARGIN_BYTES     (1024u * 1024u)
 #define KEPT_INODES_MAX  1024u
-#define KEPT_INODES_PART 20u    /* a small disk keeps a twentieth */
+#define KEPT_INODES_PART 20u    /* a small disk keeps a twentieth of its inodes free */
 #define ANSWER_MS        15000u /* how long a unit may be too busy to begin a removal */
 #define ANSWER_POLL_MS   10u
 
 struct room {
     const struct edge_settings *settings;
-    pthread_mutex_t lock; /* of the list; taken before a unit's */
+    pthread_mutex_t lock; /* guards the list of units; taken before a unit's lock */
     struct unit *units[AGENT_ARTIFACTS_MAX + 1];
     uint32_t unit_count;
 };
@@ -35,9 +36,9 @@ struct candidate {
     struct spare spare;
 };
 
-/** What may go for one need. */
+/** The spare files that may be removed to meet one room_need. */
 struct choice {
-    struct bytes list; /* of struct candidate, in the order in which they go */
+    struct bytes list; /* struct candidate items, in order of removal */
     struct candidate *all;
     size_t count;
     struct bytes open_paths; /* empty until a version is looked at; then it ends with a NUL */
@@ -132,7 +133,7 @@ static bool fits_now(const struct room *self, const struct room_need *need)
     return is_nothing(find_lack(self, need));
 }
 
-/* --- what may go --- */
+/* --- choosing the files to remove --- */
 
 static bool is_version(const struct spare *spare)
 {
@@ -177,7 +178,7 @@ static void add_spares(struct unit *unit, const struct room_need *need, struct b
     pthread_mutex_unlock(&unit->lock);
 }
 
-/** Within a kind, the one that is more versions back goes first. */
+/** Within a kind of spare, the candidate that is more versions back is removed first. */
 static int compare_candidates(const void *left, const void *right)
 {
     const struct candidate *a = left, *b = right;
@@ -259,7 +260,7 @@ bool room_can_be_made(struct room *self, const struct room_need *need)
 
 /* --- removing --- */
 
-/** By its name, since a unit may be forgotten at any time. */
+/** Looks the unit up by name, since a unit may be forgotten at any time. */
 static enum spare_answer ask_unit(struct room *self, const struct candidate *candidate, bool wants_it)
 {
     enum spare_answer answer = SPARE_IS_UNLISTED;
@@ -296,11 +297,11 @@ static enum error_code remove_candidate(struct room *self, const struct candidat
         return remove_version(self, candidate, asker);
     if (unlink(candidate->path) == 0)
         log_info("unit", "an archive makes room", "path=%s", candidate->path);
-    return access(candidate->path, F_OK) != 0 ? ERROR_OK
-                                              : ERROR_NO_SPACE; /* another asker may have been first */
+    /* Another thread may have asked for the same spare first. */
+    return access(candidate->path, F_OK) != 0 ? ERROR_OK : ERROR_NO_SPACE;
 }
 
-/** An archive frees a single inode, so for inodes it goes only in a second round. */
+/** An archive frees a single inode, so when inodes are short, archives are removed only in a second round. */
 static enum error_code remove_first(struct room *self, struct choice *choice, size_t *next, bool is_worth_it,
                                     const struct room_need *need)
 {

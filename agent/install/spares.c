@@ -10,17 +10,17 @@
 #include "base/disk/disk.h"
 #include "base/logger.h"
 
-#define GONE        ".gone" /* no digest, so it is no version */
+#define GONE        ".gone" /* the name isn't a digest, so it is never taken for a version */
 #define LOOK_MIN_MS 1000u
 
-/* --- which they are --- */
+/* --- listing the spare files --- */
 
 static bool is_named_by(const struct offer *offer, const struct release *release)
 {
     return offer->name[0] && strcmp(offer->release.version, release->version) == 0;
 }
 
-/** The lock is held. */
+/** The caller holds the lock. */
 static bool is_in_use(const struct unit *self, const struct release *release)
 {
     const struct journal *journal = &self->core.journal;
@@ -41,7 +41,7 @@ static bool is_way_back(const struct journal *journal, uint32_t place)
     return &journal->kept[place] == room_find_previous(journal->kept) || (place == 1 && may_return);
 }
 
-/** Only that may take the previous version: a forward release may fail before it ever runs. */
+/** Only a rollback may remove the previous version: a forward release may fail before it ever runs. */
 static bool is_fetching_rollback(const struct unit_core *core)
 {
     const bool is_fetching = core->report.doing == UNIT_FETCHING || core->report.doing == UNIT_UNPACKING;
@@ -74,7 +74,7 @@ void spares_publish(struct unit *self)
     }
 }
 
-/* --- giving one up --- */
+/* --- removing a spare --- */
 
 static bool is_same(const struct spare *a, const struct spare *b)
 {
@@ -138,7 +138,7 @@ static bool forget_version(struct unit *self, const char *sha256)
     return true;
 }
 
-/** It is renamed first, so that no later offer takes half of it for the version. */
+/** Renames the version's folder first, so that no later offer uses a half-deleted version. */
 static bool remove_version(struct unit *self, const struct spare *spare)
 {
     char version[PATH_TEXT_BYTES], gone[PATH_TEXT_BYTES], seal[PATH_TEXT_BYTES], archive[PATH_TEXT_BYTES];
@@ -191,13 +191,14 @@ static bool is_deleted(const struct unit *self, const struct release *release)
     return access(version, F_OK) != 0 && errno == ENOENT;
 }
 
-/** A person may delete an old version to get a fix in. If the one in use is gone too, their disk may only be unmounted. */
+/** An operator may delete an old version to make room for a fix. If the version in use is gone too, the
+ * disk with the versions may only be unmounted. */
 static void forget_deleted_versions(struct unit *self)
 {
     const struct journal *journal = &self->core.journal;
     for (uint32_t i = JOURNAL_KEPT_MAX - 1; i > 0 && self->core.is_recorded; i--) {
         const struct release *release = &journal->kept[i];
-        struct spare rest = {.place = i}; /* its archive and its seal */
+        struct spare rest = {.place = i}; /* the deleted version's archive and seal */
         memcpy(rest.sha256, release->sha256, sizeof rest.sha256);
         if (release->version[0] && is_deleted(self, release) && !is_deleted(self, &journal->now) &&
             remove_version(self, &rest))
@@ -205,7 +206,7 @@ static void forget_deleted_versions(struct unit *self)
     }
 }
 
-/** An archive that has made room is taken to be as large as its version. */
+/** An archive that was removed to make room is assumed to be as large as its unpacked version. */
 static struct room_size measure_current(const struct unit *self)
 {
     char version[PATH_TEXT_BYTES], archive[PATH_TEXT_BYTES];
@@ -229,8 +230,8 @@ void spares_look_ahead(struct unit *self)
         if (is_new)
             outlook->size = measure_current(self);
         memcpy(outlook->sha256, core->journal.now.sha256, sizeof outlook->sha256);
-        outlook->look_at_ms =
-            amount_max(self->drift_at_ms, now_ms + LOOK_MIN_MS); /* one wake-up serves both */
+        /* One wake-up serves this check and the check for drift. */
+        outlook->look_at_ms = amount_max(self->drift_at_ms, now_ms + LOOK_MIN_MS);
         const struct room_need need = {
             .folder = self->versions, .size = outlook->size, .artifact = self->name};
         lacks_room = !room_can_be_made(self->owner.room, &need);

@@ -1,4 +1,5 @@
-/* The stop of one artifact: the folder `stopped` exists from its order until that of a start, so it outlasts a reboot. */
+/* Stops one artifact. The folder `stopped` exists from the stop order until the next start order, so the
+ * stop survives a reboot. */
 #include "agent/install/unit_internal.h"
 #include "base/disk/disk.h"
 #include "base/logger.h"
@@ -12,7 +13,7 @@ void stopped_recall(struct unit *self)
     wishes_set_leave(&self->wishes, self->owner.leave, disk_exists(path) ? LEAVE_DRAINED : LEAVE_NONE);
 }
 
-/** @return NULL: the order is stored */
+/** @return why the order wasn't stored, or NULL on success */
 static const char *store_order(const struct unit *self, enum leave_wish stop, bool is_external)
 {
     char path[PATH_TEXT_BYTES];

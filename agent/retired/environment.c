@@ -7,11 +7,11 @@
 #include "base/disk/path.h"
 
 #define MARK            "systemd-syntax"
-#define NAMES_BYTES_MAX 200u /* of a list in a message */
+#define NAMES_BYTES_MAX 200u /* the longest list of variable names in a message */
 
 /* --- the literal syntax, which must never change --- */
 
-/** @return false: it is no assignment, comment or empty line */
+/** @return false if the line isn't an assignment, a comment or empty */
 static bool parse_line(const char *line, const char *end, struct arena *arena, struct environment_file *out)
 {
     const char *name = line + strspn(line, " \t");
@@ -42,7 +42,7 @@ static void parse_literally(const char *path, struct span text, struct arena *ar
     }
 }
 
-/* --- both --- */
+/* --- reading a file in both syntaxes --- */
 
 void retired_environment_parse(const char *path, struct span text, struct arena *arena,
                                struct environment_readings *out)
@@ -109,7 +109,7 @@ const char *retired_environment_read(const char *folder, const char *path, struc
                         path, difference, is_literal ? "0.4.0" : "systemd");
 }
 
-/* --- the mark --- */
+/* --- the marker file `systemd-syntax` --- */
 
 bool retired_environment_is_literal(const char *folder)
 {

@@ -20,7 +20,7 @@ void retired_environment_parse(const char *path, struct span text, struct arena 
 const char *retired_environment_compare(const struct environment_readings *self, struct arena *arena);
 /** Reads the file once, since it may be a pipe. */
 void retired_environment_read_both(const char *path, struct arena *arena, struct environment_readings *out);
-/** @param folder  of the artifact, as below
+/** @param folder  the artifact's folder, as in the functions below
  * @return a warning if the other syntax, which other hosts may follow, gives other values; else NULL */
 const char *retired_environment_read(const char *folder, const char *path, struct arena *arena,
                                      struct environment_file *out);

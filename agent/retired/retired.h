@@ -1,4 +1,4 @@
-/* All that knows the folders of agents before 0.7.0. README.md lists what each of them left.
+/* Converts the folders written by agents before 0.7.0. README.md lists what each of them left.
  *
  * Each conversion runs once at the start, when its part of the folder is opened. It finds its work in the data, and each of its
  * writes is atomic. So after a crash between any two lines, the next start does the rest.

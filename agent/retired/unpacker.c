@@ -6,7 +6,7 @@ bool retired_choose_older_unpacker(struct tarball_bounds *bounds)
 {
     if (bounds->composes_names)
         return false;
-    bounds->composes_names = bounds->keeps_macos_files; /* before 0.4.0 */
-    bounds->keeps_macos_files = true;                   /* before 0.7.0 */
+    bounds->composes_names = bounds->keeps_macos_files; /* as agents before 0.4.0 did */
+    bounds->keeps_macos_files = true;                   /* as agents before 0.7.0 did */
     return true;
 }

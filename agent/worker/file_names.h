@@ -9,9 +9,11 @@
 #include "base/archive/environment_file.h"
 #include "base/revision.h"
 
-/** @param folder  of the artifact  @param path  of its environment_file  @return a descriptor that closes on exec; -1: there is none */
+/** @param folder  the artifact's folder
+ * @param path  the path of the artifact's environment_file
+ * @return a descriptor that closes on exec, or -1 if the record can't be opened */
 int file_names_open(const char *folder, const char *path, bool writes);
-/** If the disk doesn't take them, they are unknown. */
+/** If the write fails, the names count as unknown. */
 void file_names_write(int record, const struct variable *variables);
 bool file_names_are_known(const char *folder, const char *path);
 /** @param missing  the error of the missing file, which gets the advice  @return ERROR_OK: the settings have every name */

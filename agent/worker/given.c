@@ -16,7 +16,7 @@
 
 #define FULL_BYTES      (256u * 1024u)
 #define FILE_BYTES_MAX  (8u * 1024u * 1024u)    /* more than a full file and the largest environment */
-#define FIRST_MEMORY_FD (KEEPER_FOLDERS_FD + 1) /* above those that a worker's sockets replace */
+#define FIRST_MEMORY_FD (KEEPER_FOLDERS_FD + 1) /* above the descriptors that a worker's sockets replace */
 #define BEFORE          ".before"
 #define MOVED           ".moved"
 
@@ -24,7 +24,8 @@ static const char *const kind_names[ARTIFACT_SIDES][GIVEN_KIND_COUNT] = {
     {"worker", "probe", "check", KEEPER_ONE_OFF},
     {"worker" KEEPER_SECOND, "probe" KEEPER_SECOND, "check" KEEPER_SECOND, KEEPER_ONE_OFF KEEPER_SECOND}};
 
-/** By the text alone, since the artifact's folder may be a link to another disk. */
+/** Derives the path from the text of `folder` alone, since the artifact's folder may be a link to another
+ * disk. */
 static void make_path(char out[PATH_TEXT_BYTES], const char *folder, const char *name, const char *ending)
 {
     const char *artifact = strrchr(folder, '/');

@@ -14,29 +14,29 @@
 #include "base/disk/path.h"
 
 enum given_kind {
-    GIVEN_WORKER, /* and its after_stop */
+    GIVEN_WORKER, /* the worker and its after_stop */
     GIVEN_PROBE,
-    GIVEN_CHECK, /* and the hooks */
+    GIVEN_CHECK, /* the check and the hooks */
     GIVEN_ONE_OFF,
     GIVEN_KIND_COUNT
 };
 
 struct given {
     char path[PATH_TEXT_BYTES];
-    int memory;          /* -1: there is none, so nothing can be stored */
-    size_t stored_bytes; /* of the memory file */
+    int memory;          /* the memory file; -1 if there is none, so nothing can be stored */
+    size_t stored_bytes; /* how much of the memory file is stored */
     bool has_warned;
 };
 
 /* --- in a keeper --- */
 
-/** @param folder  of the artifact, as everywhere here */
+/** @param folder  the artifact's folder, as everywhere in this header */
 void given_open(struct given *self, const char *folder, enum given_kind kind, bool is_second);
-/** In the child. */
+/** Call in the child, before its exec. */
 void given_add(const struct given *self, const char *name, const char *value);
-/** Stores what the child has added. @return false: the disk doesn't take it */
+/** Stores the secrets that the child has added. @return false if the write fails */
 bool given_store(struct given *self);
-/** Before the next child, when the last one's output has been dealt with. */
+/** Call before starting the next child, once the last child's output has been handled. */
 void given_reset(struct given *self);
 /** Whether the file should begin again, since values that change at each start would fill it without limit. */
 bool given_is_full(const struct given *self);
@@ -46,13 +46,15 @@ bool given_has_moved(const struct given *self);
 
 /* --- in the agent --- */
 
-/** Puts all that is stored at the head of the list. Read the output first, or its secrets may have come since.
- * @return false: some can't be read */
+/** Puts all stored secrets at the head of the list. Read the output before calling this, or the output may
+ * contain secrets that were stored later.
+ * @return false if some secrets can't be read */
 bool given_read(const char *folder, struct arena *arena, struct variable **list);
-/** For a keeper of 0.7.0, which stores nothing. */
+/** Stores the secrets on behalf of a keeper of 0.7.0, which stores none itself. */
 void given_store_for_keeper(const char *folder, const struct variable *list);
-/** The logs have been emptied for another scope, but a worker of the old one may still print its secrets. Forgets all others, and
- * has the keeper forget those before its next start. */
+/** Call when the logs have been emptied for another scope. A worker of the old scope may still print its
+ * secrets, so the keeper forgets those only before its next start. All other secrets are forgotten at
+ * once. */
 void given_note_move(const char *folder, bool is_second);
 void given_forget_side(const char *folder, bool is_second);
 void given_forget(const char *folder);

@@ -8,8 +8,8 @@
 #include "base/logger.h"
 
 #define OWN_FILE    "variables" /* in state_dir: NAME=VALUE by the agent's settings, each ending with a NUL */
-#define LABELS_FILE "labels"    /* the same for the labels, while the cluster overrides them */
-#define PAIRS_MAX   4u          /* in both */
+#define LABELS_FILE "labels"    /* the same format, for the labels while the cluster overrides them */
+#define PAIRS_MAX   4u          /* variables in both files together */
 
 static void append_labels(const struct edge_settings *settings, struct bytes *out)
 {

@@ -4,9 +4,12 @@
 
 #include "agent/settings.h"
 
-/** In the agent, before it starts anything. They are files, because a keeper outlives the agent and its settings. */
+/** Call in the agent, before it starts anything. The variables are stored in files, because a keeper
+ * outlives the agent and its settings. */
 void host_variables_store(const struct edge_settings *settings);
 /** In the agent: notes the labels that the cluster has for this host, for each next start. */
 void host_variables_store_labels(const struct edge_settings *settings, const char *labels);
-/** In a keeper, before it is confined. @param folder  of the artifact  @return ends with a NULL key; the last of a name counts */
+/** Call in a keeper, before it is confined.
+ * @param folder  the artifact's folder
+ * @return a list that ends with a NULL key; if a name repeats, its last value counts */
 const struct field_pair *host_variables_read(const char *folder, struct arena *arena);

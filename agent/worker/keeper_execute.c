@@ -17,7 +17,7 @@
 #include "base/archive/programs.h"
 #include "base/schema/schema.h"
 
-/** The last one of a name counts. */
+/** If a name is set twice, the last value counts. */
 static void set_variable(struct keeper *self, const char *name, const char *value)
 {
     const char *text = arena_printf(&self->arena, "%s=%s", name, value);
@@ -102,7 +102,8 @@ static enum error_code make_environment(struct keeper *self, int names, const st
                : error_set(error, ERROR_IO, "its settings: %s", self->settings_fault.message);
 }
 
-/** execvpe() searches this process's PATH. The one in settings doesn't count, or the cluster could swap a signed command. */
+/** execvpe() searches this process's PATH. A PATH in the settings doesn't count, or the cluster could swap
+ * a signed command. */
 static void search_own_path_first(struct keeper *self)
 {
     const struct artifact_worker *worker = &self->artifact.worker;
@@ -119,7 +120,7 @@ static void search_own_path_first(struct keeper *self)
     struct error error = {0};
     const char **command = arena_new(&self->arena, (count + 1) * sizeof *command); /* NULL at its end */
     memcpy(command, words, count * sizeof *words);
-    const char *sha256 = strrchr(self->version, '/') + 1; /* an after_stop may be another version's */
+    const char *sha256 = strrchr(self->version, '/') + 1; /* an after_stop may belong to another version */
     const char *file = self->artifact.worker.environment_file;
     const int names = file != NULL ? file_names_open(self->folder, file, self->is_worker) : -1;
     const struct field_pair *host = host_variables_read(self->folder, &self->arena);

@@ -1,4 +1,4 @@
-/* A keeper's inside. keeper.c has the loop, and keeper_execute.c the last steps of each child. */
+/* The keeper's internal state. keeper.c has the loop, and keeper_execute.c the last steps of each child. */
 #pragma once
 
 #include <signal.h>
@@ -24,15 +24,15 @@ struct restart_cause {
 struct keeper {
     struct arena arena;
     struct artifact artifact;
-    struct keeper_status status, told; /* how it is, and what others were last given to read */
+    struct keeper_status status, told; /* the current status, and the one last published */
     char folder[PATH_TEXT_BYTES], run[PATH_TEXT_BYTES], version[PATH_TEXT_BYTES], temporary[PATH_TEXT_BYTES];
     const char *variables[VARIABLES_MAX + 1]; /* as exec takes them; made for each start, after the fork */
     size_t variable_count;
     struct arena settings_arena;
     struct revision settings; /* read once for each start, so a worker and its probe have the same */
     struct error settings_fault;
-    struct sockets sockets; /* of the worker */
-    struct error deaf;      /* why one of them can't be had */
+    struct sockets sockets; /* the worker's listening sockets */
+    struct error deaf;      /* why one of the sockets couldn't be opened */
     struct group group;
     struct group_memory memory;
     struct keeper_log log;
@@ -42,26 +42,30 @@ struct keeper {
     struct keeper_probe probe;
     struct after_stop after_stop;
     sigset_t signals;
-    int lock, signal_fd, output, output_end; /* the pipe's: read here, written by the worker */
-    uint64_t pauses;                         /* since it last ran for long */
-    uint64_t start_at_ms, kill_at_ms;        /* monotonic; 0: not planned */
-    uint64_t rest_at_ms;  /* likewise: when the others get SIGTERM, although the main process still runs */
-    uint64_t asked_ticks; /* when that one got its signal; see processes_now_ticks() */
-    uint64_t signalled_ticks; /* those that were started before have had theirs */
-    uint64_t limit_seconds;   /* of a command that runs once */
-    char *const *one_off;     /* its name and arguments, up to a NULL; NULL: this keeper has none */
-    uint64_t stop_at_ms;      /* its deadline, monotonic; 0: there is none */
+    /* `output` is the pipe's read end; the worker writes to `output_end`. */
+    int lock, signal_fd, output, output_end;
+    uint64_t pauses; /* restart delays since the worker last ran for longer than KEEPER_CALM_MS */
+    uint64_t start_at_ms, kill_at_ms; /* monotonic; 0: not planned */
+    /* When the other processes get SIGTERM although the main one still runs; monotonic, 0: not planned. */
+    uint64_t rest_at_ms;
+    uint64_t asked_ticks;     /* when the main process was signalled; see processes_now_ticks() */
+    uint64_t signalled_ticks; /* processes started before this time have already been signalled */
+    uint64_t limit_seconds;   /* the time limit of a command that runs once */
+    /* The one-off command's name and arguments, NULL-terminated; NULL if there is none. */
+    char *const *one_off;
+    uint64_t stop_at_ms; /* the command's deadline, monotonic; 0: there is none */
     bool is_overdue;
     bool once, stopping, over;
     bool is_confined;
-    bool is_worker, is_probe; /* this is the child that becomes one */
-    bool rest_unsignalled;    /* some get SIGTERM when the main process has exited */
-    const char *kind;         /* as on its command line */
-    char *const *about;       /* of a hook: from, to and direction; else NULL */
+    bool is_worker, is_probe; /* set in the child that becomes the worker or the probe */
+    bool rest_unsignalled;    /* some processes still need SIGTERM once the main process has exited */
+    const char *kind;         /* as given on the keeper's command line */
+    char *const *about;       /* a hook's from, to and direction; NULL for other commands */
     bool alone;               /* nothing descends from this process */
-    bool may_find_strays;     /* of an earlier keeper, or that couldn't be killed */
+    bool may_find_strays;     /* processes may be left from an earlier keeper, or from a kill that failed */
     int result;
-    const struct restart_cause *restart; /* for which the agent has the worker stopped; NULL: it hasn't */
+    /* Why the agent is having the worker stopped for a restart; NULL if it isn't. */
+    const struct restart_cause *restart;
 };
 
 /** In a child: confines it, makes its environment, and becomes the command. */

@@ -1,5 +1,5 @@
-/* A keeper looks after a one-off command as after a worker that it never starts again. So the command gets its limits and its
- * `stop_after`, and what it has forked ends with it. */
+/* A keeper treats a one-off command like a worker that is never restarted. So limits and `stop_after`
+ * apply to the command, and the processes that it forks are stopped with it. */
 #include <inttypes.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -28,7 +28,7 @@ enum error_code keeper_one_off_choose(struct keeper *self, struct error *error)
     return ERROR_OK;
 }
 
-/** One that exits with 0 on its signal hasn't finished its work. */
+/** A command that exits with 0 after being signalled hasn't finished its work. */
 void keeper_one_off_note_end(struct keeper *self, int how)
 {
     char *last = self->status.last;

@@ -13,12 +13,13 @@
 
 #define GAP         "\xe2\x80\x8b" /* a zero-width space */
 #define ELLIPSIS    "\xe2\x80\xa6"
-#define FRAME_UNITS 64u /* of a message's limit, for the code fence, the drill and the ellipsis */
+/* The part of a message's limit reserved for the code fence, the drill marker and the ellipsis. */
+#define FRAME_UNITS 64u
 #define TEAMS_ERROR "Microsoft Teams endpoint returned HTTP error "
 
 /* --- keeping text plain --- */
 
-/** @return what stands for the character at `at`; NULL: the character itself */
+/** @return the replacement for the character at `at`, or NULL to keep the character */
 typedef const char *escape_fn(const char *text, const char *at);
 
 static bool begins_mention(const char *text, const char *at)
@@ -122,7 +123,7 @@ struct message {
     size_t units_max;
 };
 
-/* @return NULL: the event has none */
+/* @return NULL if the event has no link */
 static json_t *write_link(const struct message *self, escape_fn *escape)
 {
     struct line line = {.escape = escape, .room_units = self->units_max / 2};
@@ -263,8 +264,8 @@ static const struct chat_service {
     const char *path; /* a regular expression; NULL: any */
     size_t units_max;
     json_t *(*write)(const struct message *self);
-    outside_interpret_fn *interpret;                              /* NULL: its answers mean what they say */
-    void (*write_url)(const char *url, char out[CHAT_URL_BYTES]); /* NULL: the target's is used */
+    outside_interpret_fn *interpret; /* NULL: the service's answers need no interpretation */
+    void (*write_url)(const char *url, char out[CHAT_URL_BYTES]); /* NULL: use the target's URL unchanged */
 } services[] = {
     {"/services/T[A-Z0-9]+/B[A-Z0-9]+/[A-Za-z0-9]+/?$", 3000, write_for_slack, NULL, NULL},
     {"/hooks/[a-z0-9]{26}/?$", 4000, write_for_mattermost, NULL, NULL},

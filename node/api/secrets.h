@@ -9,6 +9,7 @@
  * @param out  the cluster's level; 0: secrets stay in clear, because it is below 8, or a node may lack security
  * @return ERROR_INVALID, also if the client has sent ciphertext */
 enum error_code secrets_check(struct request *request, uint32_t *out, struct error *error) MUST_USE;
-/** Moves a text of the body into the field `sealed_name`. An empty or missing one stays. */
+/** Encrypts the body's field `name` and moves it to `sealed_name`. An empty or missing field is left
+ * alone. */
 void secrets_seal(struct request *request, uint32_t level, const char *name, const char *sealed_name,
                   const char *binding);

@@ -11,7 +11,7 @@
 #include "node/config.h"
 #include "node/state/manifest.h"
 
-#define SPARE_RESERVES 9u /* `disk_low` begins a little above eight */
+#define SPARE_RESERVES 9u /* `disk_low` begins a little above eight reserves */
 
 struct dailies {
     const char *folder, *node;
@@ -43,7 +43,8 @@ static void add_daily(void *context, const char *backup_id)
     json_decref(manifest);
 }
 
-/** A folder that can't be read has none: the comparison with the record reports that. */
+/** An unreadable folder counts as having no backups. The comparison with the recorded backups reports the
+ * problem. */
 static struct dailies find_dailies(const struct config *config, const char *folder)
 {
     struct dailies self = {.folder = folder, .node = config->name, .ids = json_array()};
@@ -58,7 +59,7 @@ static bool has_free(const char *folder, uint64_t wanted_bytes)
     return !disk_free_bytes(folder, &free_bytes) || free_bytes >= wanted_bytes;
 }
 
-/** @return how many are left */
+/** @return the number of daily backups that are left */
 static size_t remove_oldest(const struct dailies *self, uint64_t wanted_bytes, size_t keep, json_t *removed)
 {
     size_t left = json_array_size(self->ids);

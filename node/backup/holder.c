@@ -23,7 +23,7 @@ const char *backup_holder(const struct operation *operation)
     json_t *row = backup_row_of(operation);
     const char *node = json_string_value(json_object_get(row, "node")), *url = NULL;
     if (!row && !operation->forwarded)
-        url = leader_elsewhere(service); /* it knows what is news here */
+        url = leader_elsewhere(service); /* the leader may know a backup that this node hasn't heard of yet */
     else if (row && strcmp(node, service->config->name) != 0 && (!operation->forwarded || leads(service))) {
         const struct member_row *member = members_named(&service->members, node);
         url = member ? member->url : NULL;

@@ -44,7 +44,7 @@ static void look_at(void *context, const char *backup_id)
     json_decref(manifest);
 }
 
-/** All gone at once is rather a disk that isn't mounted than somebody's wish: they stay on record. */
+/** If all backups are gone at once, an unmounted disk is likelier than a deletion, so they stay on record. */
 static void look_for_lost(const struct looking *looking, json_t *lost)
 {
     size_t i, there = 0;

@@ -7,7 +7,9 @@
 
 struct json_t;
 
-/** Also removes what a crash has left half made. @param rows  of view_backups()
- * @param found  gets the manifests of the node's backups that aren't on record  @param lost  gets the ids of those that are gone */
+/** Also removes backups that a crash has left half made.
+ * @param rows  the result of view_backups()
+ * @param found  gets the manifests of the node's backups that aren't on record
+ * @param lost  gets the ids of recorded backups that are gone */
 enum error_code inventory_compare(const char *folder, const char *node, const struct json_t *rows,
                                   struct json_t *found, struct json_t *lost, struct error *error) MUST_USE;

@@ -43,7 +43,7 @@ static void add_line(void *context, const struct finding *finding)
         finding->condition == TARGET_IS_UNREADABLE ? "it gets no alerts" : "its logins fail");
 }
 
-/* @param has_issuers  the restored cluster gets this store's */
+/* @param has_issuers  the restored cluster gets its issuers from this store */
 static void name_unreadable(const char *store, struct unsealer unsealer, bool has_issuers, struct bytes *out)
 {
     struct error error = {0};
@@ -63,7 +63,7 @@ static void name_unreadable(const char *store, struct unsealer unsealer, bool ha
     fsm_close(fsm);
 }
 
-/* A restore keeps today's older keys. @param context  a view of today's state */
+/* A restore keeps the older keys of the current state. @param context  a view of the current state */
 static const char *open_as_today(const void *context, struct span older_keys, const char *binding,
                                  struct span sealed, struct arena *arena)
 {

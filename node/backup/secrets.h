@@ -14,5 +14,6 @@ struct service;
 enum error_code backup_checkpoint(struct service *service, const char *folder, struct error *error) MUST_USE;
 /** Appends a line for each target and issuer that this running node won't be able to decrypt once it has restored the backup. */
 void backup_name_unreadable(struct service *service, const char *backup, struct bytes *out);
-/** The same for a stopped node, after the restore. @param store  the restored state's folder */
+/** Like backup_name_unreadable(), for a stopped node after the restore.
+ * @param store  the restored state's folder */
 void backup_name_unreadable_offline(const struct config *config, const char *store, struct bytes *out);

@@ -3,7 +3,8 @@
 
 #include "fsm/fleet/host.h"
 
-/** For a report that may be its agent's first: a host that lacks confinement or its flag port on record still does. */
+/** For a report that may be an agent's first: copies `is_unconfined` and `lacks_flag_port` from the host's
+ * record, if they are set there. */
 void report_recall_lacks(struct reader reader, struct host_report *report);
-/** As EDGED_LABELS has them. */
+/** Joins the report's labels in the format of EDGED_LABELS. */
 const char *report_join_labels(const struct host_report *report, struct arena *arena);

@@ -9,7 +9,7 @@
 
 #include "base/arena.h"
 
-#define OFREP_PREFIX "/ofrep/" /* flags for programs, and pages are programs, too */
+#define OFREP_PREFIX "/ofrep/" /* the flag API for programs, which include web pages */
 
 /** The routes for which the OpenAPI document lists a header as a parameter. */
 enum header_of { OF_UNLISTED, OF_ALL, OF_CHANGES, OF_FORETOLD, OF_LISTS, OF_OFREP, OF_ONE };
@@ -17,13 +17,13 @@ enum header_of { OF_UNLISTED, OF_ALL, OF_CHANGES, OF_FORETOLD, OF_LISTS, OF_OFRE
 struct header_row {
     const char *id, *name;
     enum header_of of;
-    const char *path; /* OF_ONE */
+    const char *path; /* the route's path, for OF_ONE */
     const char *type;
-    uint64_t min, max; /* of a text characters, of a number itself; `max` 0: no limit */
+    uint64_t min, max; /* a text's length in characters, or a number's value; `max` 0: no limit */
     const char *pattern, *help;
     const char *words[3];
 };
-extern const struct header_row header_rows[]; /* the last one has no name */
+extern const struct header_row header_rows[]; /* ends with a row without a name */
 
 /** All names, with commas between. */
 const char *header_rows_join(struct arena *arena);

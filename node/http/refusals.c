@@ -17,8 +17,8 @@ struct kind {
     char principal[PRINCIPAL_BYTES_MAX + 1], permission[NAME_BYTES_MAX + 1], action[NAME_BYTES_MAX + 1];
     enum audit_source source;
     uint64_t count;      /* refusals without a record */
-    uint64_t written_ms; /* its last record */
-    uint64_t pause_ms;   /* until its next one; 0: it is new */
+    uint64_t written_ms; /* when this kind's last record was written */
+    uint64_t pause_ms;   /* the pause before this kind's next record; 0: the kind is new */
 };
 
 struct refusals {
@@ -27,8 +27,8 @@ struct refusals {
     _Atomic uint32_t pending_count;
     pthread_mutex_t lock;    /* guards what follows */
     uint64_t due_ms;         /* no record is written earlier */
-    uint64_t minute_ends_ms; /* see invariant (2) */
-    uint32_t records_left;   /* in that minute */
+    uint64_t minute_ends_ms; /* see invariant (2) in refusals.h */
+    uint32_t records_left;   /* records that may still be written in the current minute */
     uint32_t kind_count;
     struct kind kinds[REFUSAL_KINDS_MAX + 1]; /* the last place is for REFUSAL_OTHERS */
 };
@@ -37,7 +37,7 @@ struct refusals {
 struct pending_record {
     struct pending_record *next;
     struct refusals *refusals;
-    struct kind kind; /* a copy, since its place may be reused */
+    struct kind kind; /* a copy, since the kind's slot in the table may be reused */
 };
 
 struct refusals *refusals_new(struct http_server *server, struct service *service)
@@ -163,7 +163,8 @@ static struct pending_record *take_due_records(struct refusals *self, uint64_t n
     return records;
 }
 
-/* A record with an unknown outcome counts again too: a count that is too high is better than a refusal that is missing. */
+/* If a record's outcome is unknown, its refusals are counted again too: a count that is too high is
+ * better than a missing refusal. */
 static void on_recorded(void *context, const struct outcome *outcome)
 {
     struct pending_record *record = context;
@@ -177,7 +178,7 @@ static void on_recorded(void *context, const struct outcome *outcome)
     self->pending_count--;
 }
 
-/** Not under the lock, which on_recorded() may need at once. */
+/** Call without the lock, because on_recorded() may run at once and needs it. */
 static void propose_records(struct refusals *self, struct pending_record *records)
 {
     while (records != NULL) {

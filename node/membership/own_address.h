@@ -5,7 +5,7 @@
  * it were cut off, until a person confirms the move. That needs no quorum, because a majority may have moved.
  *
  * The member record can't serve for this: it changes only with a quorum, and a crash may take the state back to before it.
- * It stands in, and after it Raft's configuration, where the file is missing or damaged.
+ * If the file is missing or damaged, the member record is used instead, and failing that Raft's configuration.
  *
  * Threads: the loop thread, or a command's only one. */
 #pragma once
@@ -17,7 +17,7 @@
 struct config;
 struct service;
 
-/** For a folder that has no cluster yet: it is at home wherever it starts. */
+/** Records the address for a data folder that has no cluster yet. Such a folder may start at any address. */
 void own_address_note(const struct config *config);
 /** Before consensus_start(): keeps consensus apart if this node has a new address, unless it is the only voter. */
 enum error_code own_address_check(struct service *service, struct error *error) MUST_USE;

@@ -22,7 +22,7 @@ bool choice_hears(const struct consensus_member *member)
     return member->connected || member->lag_ms != CONSENSUS_UNKNOWN;
 }
 
-/** The members, by their bits. */
+/** Sets of members, with one bit for each member. */
 struct census {
     uint32_t own, voters, waiting, running, silent, given_up;
     struct candidate furthest;
@@ -86,15 +86,15 @@ static enum choice_verdict find_verdict(const struct census *census, const struc
 struct choice choice_make(const struct consensus_status *status, struct conversion_notes own, uint64_t ticket)
 {
     if (own.configuration_index != status->configuration_index)
-        own.without = 0; /* its bits stood for other members */
+        own.without = 0; /* the bits referred to a different set of members */
     own.configuration_index = status->configuration_index;
     struct census census = take_census(status, &own);
     if (census.own != 0 && census.own == census.voters)
         census.furthest = (struct candidate){status->node_id, &own};
     if (own.ticket == 0 || own.choice != census.furthest.notes->ticket)
-        own.ticket = ticket; /* (1) */
+        own.ticket = ticket; /* invariant (1) in choice.h */
     own.choice = census.furthest.notes->ticket;
-    own.without &= census.silent; /* one that has returned may convert, and then be cut off */
+    own.without &= census.silent; /* a member that has returned may convert, and then be cut off */
     struct choice choice = {.notes = own,
                             .node_id = census.furthest.node_id,
                             .running = census.running,

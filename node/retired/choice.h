@@ -16,12 +16,12 @@
 #include "consensus/consensus.h"
 
 enum choice_verdict {
-    CHOICE_MEMBER_RUNS,   /* one doesn't wait: it has a converted state, or runs an older program */
+    CHOICE_MEMBER_RUNS,   /* a member isn't waiting: it has a converted state, or runs an older program */
     CHOICE_NO_MAJORITY,   /* too few voters are heard */
-    CHOICE_MEMBER_ABSENT, /* one isn't heard, and hasn't been given up */
+    CHOICE_MEMBER_ABSENT, /* a member isn't heard, and hasn't been given up */
     CHOICE_NO_STATE,      /* no member's state can be converted */
     CHOICE_ANOTHER,       /* `node_id` is further than this node */
-    CHOICE_UNCONFIRMED,   /* this node is the furthest, and not all have said so yet */
+    CHOICE_UNCONFIRMED,   /* this node is the furthest, but not all members have confirmed that yet */
     CHOICE_CONVERT
 };
 

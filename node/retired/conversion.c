@@ -73,7 +73,7 @@ static enum error_code replay_log(struct conversion *self, struct fsm *fsm, stru
         is_complete(&replay)
             ? ERROR_OK
             : consensus_look(log, state_folder, replay.state.index + 1, replay_entry, &replay, &why);
-    if (is_complete(&replay)) /* the visitor has ended the look with an error */
+    if (is_complete(&replay)) /* the visitor ended the scan early by returning an error */
         return replay.lacks_records ? retired_pause_releases(fsm, error) : ERROR_OK;
     *error = why;
     return code != ERROR_OK

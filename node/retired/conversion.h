@@ -14,11 +14,11 @@ struct conversion {
     const char *data_dir;
     struct state *state;
     struct tail *tail;
-    char folder[PATH_TEXT_BYTES]; /* of the result */
-    uint64_t last_index;          /* known to be committed */
+    char folder[PATH_TEXT_BYTES]; /* the folder of the converted state */
+    uint64_t last_index;          /* the last log index known to be committed */
 
     _Atomic bool stop;
-    _Atomic uint64_t index; /* replayed so far; 0: it is still busy with the stored state */
+    _Atomic uint64_t index; /* the last index replayed; 0: still converting the stored state */
 
     struct machine_state result;
     uint64_t refused; /* recorded changes that the result lacks; the log names each */

@@ -9,5 +9,5 @@
 /** @param has_asked  the running members have been asked for a converted state, in vain */
 void explain_choice(const struct service *service, const struct choice *choice, bool has_asked,
                     char out[CONVERSION_TEXT_BYTES]);
-/** Its name, or else its address: a state that has stored nothing yet has no names. */
+/** The member's name, or else its address: a state that has stored nothing yet has no names. */
 const char *explain_name(const struct service *service, const struct consensus_member *member);

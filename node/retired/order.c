@@ -31,7 +31,7 @@ static void remove_file(const char *data_dir, const char *name)
         (void)!disk_remove(path, &(struct error){0});
 }
 
-/** @return false: it is missing, or still being written */
+/** @return false if the file is missing, or still being written */
 static bool take_file(const char *data_dir, const char *name, char out[ORDER_BYTES])
 {
     char path[PATH_TEXT_BYTES];

@@ -16,32 +16,34 @@
 #include "node/retired/stored.h"
 #include "node/retired/urls.h"
 
-#define ASK_MS        2000u  /* between two questions to members that may have a converted state */
-#define ASK_JOIN_MS   30000u /* the same for the addresses in `join`, in case all members have changed */
-#define AGAIN_MS      5000u  /* between two attempts to convert, or to depose a leader */
+#define ASK_MS        2000u /* between two questions to members that may have a converted state */
+/* Between two questions to the addresses in `join`, in case all members have changed. */
+#define ASK_JOIN_MS   30000u
+#define AGAIN_MS      5000u /* between two attempts to convert, or to depose a leader */
 #define PROGRESS_MS   5000u
-#define SETTLE_MS     2000u /* that a sentence must hold to be logged: members come up one by one */
+/* How long a status must stay the same before it is logged: members come up one by one. */
+#define SETTLE_MS     2000u
 #define TELL_AGAIN_MS 60000u
 
 enum phase { PHASE_WAITING, PHASE_CHOSEN, PHASE_CONVERTING, PHASE_INSTALLING };
 
 struct retired {
-    struct worker_job job; /* the first member */
+    struct worker_job job; /* must be the struct's first member */
     struct service *service;
-    bool is_waiting; /* it has a retired state, and `tail` is read */
+    bool is_waiting; /* the node has a retired state, and `tail` has been read */
     enum phase phase;
     struct choice choice;
     struct tail tail;
     struct logged_urls urls;
 
     uint64_t asked_ms;
-    uint32_t asked_members; /* that ran at the last question */
-    uint32_t questions;     /* to those */
+    uint32_t asked_members; /* the members that were running when this node last asked for a state */
+    uint32_t questions;     /* how often `asked_members` have been asked */
     uint64_t tell_ms;
 
     struct conversion conversion;
-    struct transfer_request request; /* that it answers */
-    struct error error;              /* the worker's while it converts; then why the last attempt failed */
+    struct transfer_request request; /* the fetch request that the conversion answers */
+    struct error error; /* owned by the worker during a conversion; afterwards, why the last attempt failed */
     uint64_t began_ms, again_ms;
 
     uint64_t sound_term, depose_ms; /* see depose_old_leader() */
@@ -321,7 +323,8 @@ static void follow_choice(struct retired *self)
         self->choice.notes = (struct conversion_notes){0};
 }
 
-/* Its entries would have one meaning there and another here. The next leader's first entry stops it. */
+/* An old leader's entries would have one meaning on that leader and another on this node. The next
+ * leader's first entry stops the old leader. */
 static void depose_old_leader(struct retired *self)
 {
     struct service *service = self->service;
@@ -374,7 +377,7 @@ struct conversion_notes retired_get_notes(const struct retired *self)
     return self->choice.notes;
 }
 
-/* --- life --- */
+/* --- opening and closing --- */
 
 struct retired *retired_open(struct service *service)
 {

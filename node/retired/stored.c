@@ -56,7 +56,8 @@ static bool was_raised_since(const char *data_dir, const struct fsm_state *state
 {
     struct tail tail;
     bool has_level = state->level >= LEVEL_FLOOR;
-    bool has_schema = state->schema >= SCHEMA_FLOOR || state->audit_seq == 0; /* an empty one doesn't say */
+    /* An empty state doesn't show its schema. */
+    bool has_schema = state->schema >= SCHEMA_FLOOR || state->audit_seq == 0;
     tail_init(&tail, data_dir, state->audit_seq, UINT64_MAX);
     for (size_t i = 0; i < tail.count; i++) {
         has_level |= record_reaches(&tail.records[i], EVENT_SYSTEM_LEVEL_RAISED, "level", LEVEL_FLOOR);

@@ -12,16 +12,16 @@ struct tail {
     size_t count, capacity;
     uint64_t state_seq;    /* the state's last record */
     uint64_t unbroken_seq; /* the last record before the first gap */
-    size_t taken;          /* by tail_take() */
+    size_t taken;          /* records consumed by tail_take() */
 };
 
 /** Reads what it can: a missing or damaged folder only makes the tail shorter.
- * @param last_index  of the log; later entries can't be replayed, so their records are left out */
+ * @param last_index  the log's last index; later entries can't be replayed, so their records are left out */
 void tail_init(struct tail *self, const char *data_dir, uint64_t state_seq, uint64_t last_index);
 void tail_done(struct tail *self);
 
-/** The entry of the last record; 0: there is none. */
+/** The log index of the last record, or 0 if there are no records. */
 uint64_t tail_last_index(const struct tail *self);
 /** The records of one entry. Ask for rising indexes, and set `taken` to 0 to begin again.
- * @return NULL: they may be lost; otherwise `count` is 0 if the entry left none */
+ * @return NULL: the records may be lost; otherwise `count` is 0 if the entry left none */
 const struct audit_record *tail_take(struct tail *self, uint64_t index, size_t *count);

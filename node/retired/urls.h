@@ -9,11 +9,11 @@
 
 struct logged_urls {        /* all zero at first */
     struct json_t *by_node; /* the keys are ids */
-    uint64_t read_index;    /* of the log */
+    uint64_t read_index;    /* the last log index that was read */
 };
 
-/** Reads the log's entries after this one, and after those of the last call. Damage ends the reading. */
+/** Reads the log entries after `after_index` that no earlier call has read. Stops at a damaged entry. */
 void urls_read(struct logged_urls *self, const char *data_dir, uint64_t after_index);
-/** @return NULL: it is unknown; otherwise valid until the next read */
+/** @return the node's URL, valid until the next urls_read(); NULL if it is unknown */
 const char *urls_find(const struct logged_urls *self, uint64_t node_id);
 void urls_done(struct logged_urls *self);

@@ -5,10 +5,11 @@
 #define RATE_MAX_MS      60000u
 #define LIMIT_MAX_BPS    5000u
 #define LIMIT_MARGIN_BPS 100u
-#define FAILING_BPS      2000u /* where FAILS_MANY begins */
+#define FAILING_BPS      2000u /* the error rate at which FAILS_MANY begins */
 #define ERRORS_TO_SPARE  5u
 
-/* Twice the old rate and one point, as for a release. A worker that is down has no rate, so the new one must only not count as failing. */
+/* The limit is twice the old error rate plus one percentage point, as for a release. A worker that is
+ * down has no rate, so its replacement only has to avoid counting as failing. */
 uint64_t older_find_error_limit_bps(const struct unit_report *report)
 {
     const struct worker_counts *old = &report->sample.counted;
@@ -23,8 +24,8 @@ static bool causes_errors(const struct unit_core *self)
 {
     const struct worker_counts *counted = &self->report.sample.counted;
     const uint64_t limit_bps = self->revisions.error_limit_bps;
-    const enum failing too_many =
-        limit_bps <= FAILING_BPS ? FAILS_MANY : FAILS_NEARLY_ALL; /* lately, however long it did well */
+    /* Recent failures count, however long the worker was healthy before. */
+    const enum failing too_many = limit_bps <= FAILING_BPS ? FAILS_MANY : FAILS_NEARLY_ALL;
     return revision_has_turn(self) &&
            (self->report.failing >= too_many ||
             counted->errors >= limit_bps * counted->requests / 10000 + ERRORS_TO_SPARE);
@@ -60,7 +61,7 @@ enum unit_state older_watch_restart(struct unit_core *self, const struct unit_ev
     if (revision_has_turn(self) && self->revisions.is_pending)
         return restart_begin(self, event);
     if (restart->watched_ms == 0 && record->worker_ms != 0 && record->worker_ms == report->worker.started_ms)
-        return restart_begin(self, event); /* the last agent didn't get that far */
+        return restart_begin(self, event); /* the previous agent didn't get as far as replacing the worker */
     if (restart->watched_ms == 0)
         restart->watched_ms = event->now_ms;
     if (restart->well_ms == 0 && report->well)

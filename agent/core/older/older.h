@@ -13,5 +13,5 @@ static inline bool older_gave_order(const struct restart_order *order)
 uint64_t older_find_error_limit_bps(const struct unit_report *report);
 /** Watches the new worker of an open order that isn't returning. */
 step_fn older_watch_restart;
-/** A worker of another version that serves isn't stopped without a lease. It gets the earlier settings at its next start. */
+/** A worker of another version that serves isn't stopped without a lease. That worker gets the earlier settings at its next start. */
 bool older_spares_worker(const struct unit_core *self);

@@ -1,5 +1,6 @@
-/* node/audit/mirror.h: the audit folder. It only counts the records, and loses them in a restart, unless the world keeps them.
- * Then they are one segment in memory, which the node can also read as a file. */
+/* A fake of the audit folder (node/audit/mirror.h). It only counts the records, and loses them in a
+ * restart, unless the world keeps them. Kept records form one segment in memory, which the node can also
+ * read as a file. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,9 +15,9 @@ struct mirror {
     uint64_t seq;
     struct bytes text;
     struct line {
-        size_t end; /* in `text` */
+        size_t end; /* the line's end, as an offset in `text` */
         uint8_t hash[DIGEST_BYTES];
-    } *lines; /* the one of record 1 is first */
+    } *lines; /* one for each record, starting with record 1 */
 };
 
 static struct mirror kept[WORLD_NODES_MAX];

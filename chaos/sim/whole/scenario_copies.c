@@ -11,7 +11,7 @@
 #define VOTERS_MAX 5u
 
 static struct {
-    struct process *nodes[VOTERS_MAX]; /* the real ones, where they live now */
+    struct process *nodes[VOTERS_MAX]; /* the real nodes (not their copies), at their current addresses */
     uint32_t node_count;
     struct process *copies[WORLD_NODES_MAX];
     uint32_t copy_count;
@@ -48,7 +48,7 @@ static void boot_copy(struct process *original)
     process_start(copy);
 }
 
-/* The old machine stays off. The person confirms before the first start, or after it. */
+/* The old machine stays off. The operator confirms the move either before or after the node's first start. */
 static void move_node(struct process **node)
 {
     struct error error = {0};
@@ -125,7 +125,7 @@ void play_copied_disks(void)
 {
     day.node_count = world_chance(75) ? 3 : VOTERS_MAX;
     world_form(day.node_count);
-    reference_stop(); /* it would see a fork first, and this is about what clients see */
+    reference_stop(); /* the reference would notice a fork first, but this scenario checks what clients see */
     for (uint32_t i = 0; i < day.node_count; i++)
         day.nodes[i] = &world.processes[i];
     try_change(0);

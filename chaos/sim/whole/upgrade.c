@@ -6,7 +6,7 @@
 #include "node/node_internal.h"
 
 #define STEP_MAX_MS 10000u
-#define PATIENCE_MS (30 * SECOND_MS) /* with a restart that holds up the raise */
+#define PATIENCE_MS (30 * SECOND_MS) /* how long the operator waits for a restart that blocks the raise */
 #define FINISH_MS   (5 * MINUTE_MS)
 
 static struct alarm next_step;
@@ -63,7 +63,8 @@ static void stop_if_running(void *context, const struct restart *restart, struct
                                      .json = "{'reason': 'it holds up the upgrade'}"});
 }
 
-/* The raise is refused while a restart runs. As the refusal advises, the operator waits for its end, and then stops it. */
+/* The raise is refused while a restart runs. As the refusal advises, the operator waits for the restart
+ * to finish, and stops it if it takes too long. */
 static void raise_level(void)
 {
     static uint64_t first_ms;

@@ -47,7 +47,7 @@ static bool note_if_unheard(void *context, struct span key, struct span value)
     return is_read;
 }
 
-/* A node that is no member any more has no place among them. */
+/* A node that is no longer a member has no slot in `rows`, so its row is appended. */
 static void put_own_row(json_t *rows, json_t *own)
 {
     size_t place = 0;
@@ -108,13 +108,13 @@ static void ask_other_nodes(struct request *request)
 
 static void ask_hosts(struct request *request);
 
-/* What a stale node has told its hosts and clients proves nothing, unless that was the switch. */
+/* A stale node's answers to its hosts and clients prove nothing, unless they included the switch. */
 static bool may_lack_switch(const json_t *answer)
 {
     return json_object_get(answer, "stale") != NULL && !json_is_true(json_object_get(answer, "active"));
 }
 
-/* The loop may know of less than the view had: then the hosts are counted again. */
+/* The loop's answer may have an older index than the view had. In that case the hosts are counted again. */
 static void on_hosts(struct request *request)
 {
     json_t *answer = request->json, *hosts = request->act_json;
@@ -149,7 +149,8 @@ static json_t *make_reach_question(struct request *request)
                      is_active ? request_parameter(request, "name") : NULL);
 }
 
-/* The loop names all hosts for one request at a time. Many such questions in its queue would hold up changes. */
+/* The loop lists all hosts for only one request at a time, because many such requests in its queue would
+ * delay changes. */
 static void ask_for_names(struct request *request)
 {
     if (request->is_dismissed) {

@@ -17,22 +17,22 @@
 #include "tools/autonomy/fleet/service_hosts.h"
 
 #define PAUSE_MS    200u
-#define OUTPUT_MS   2000u  /* between two questions for it, and for each answer */
-#define LAST_MS     10000u /* for the last answer */
-#define PATIENCE_MS 60000u /* with nodes that don't answer */
+#define OUTPUT_MS   2000u  /* the interval between requests for output, and the wait for each answer */
+#define LAST_MS     10000u /* the wait for the last answer with output */
+#define PATIENCE_MS 60000u /* how long to keep trying when no node answers */
 #define TIME_BYTES  (sizeof "2026-01-02T03:04:05.678Z") /* before each line, with its blank */
 
-/* --- its output --- */
+/* --- the command's output --- */
 
 struct following {
     struct cli *cli;
     const char *artifact, *host_id, *run_id;
     json_t *output; /* the host's last answer; NULL: there was none */
     uint64_t heard_ms, ask_at_ms;
-    bool is_cancelled; /* by this caller */
+    bool is_cancelled; /* this process has cancelled the command */
 };
 
-/** @return a new reference to the host's row; NULL: it hasn't answered */
+/** @return a new reference to the host's row, or NULL if the host hasn't answered */
 static json_t *ask_for_output(const struct following *self, uint64_t wait_ms)
 {
     struct cli *cli = self->cli;
@@ -76,7 +76,7 @@ static void print_new_lines(const struct following *self, const json_t *row)
     (void)fflush(cli->out);
 }
 
-/** @return false: the host has given none */
+/** @return false if the host has sent no output */
 static bool take_output(struct following *self, uint64_t wait_ms)
 {
     self->ask_at_ms = clock_monotonic_ms() + OUTPUT_MS;
@@ -92,7 +92,7 @@ static bool take_output(struct following *self, uint64_t wait_ms)
     return true;
 }
 
-/* --- its end --- */
+/* --- the command's result --- */
 
 static enum cli_exit say_end(const struct following *self, const json_t *run)
 {
@@ -125,7 +125,7 @@ static enum cli_exit say_end(const struct following *self, const json_t *run)
     return exit;
 }
 
-/** @param run  taken over */
+/** Takes ownership of `run`. */
 static enum cli_exit finish(struct following *self, json_t *run)
 {
     struct cli *cli = self->cli;
@@ -149,7 +149,7 @@ static json_t *make_end(const char *state, const char *detail)
     return json_pack("{s:s, s:s}", "state", state, "detail", detail);
 }
 
-/** @return a new reference; NULL: it is open, and worth waiting for */
+/** @return a new reference, or NULL if the command is still open and worth waiting for */
 static json_t *look_for_end(struct following *self)
 {
     struct cli *cli = self->cli;
@@ -201,7 +201,8 @@ static enum cli_exit follow_run(struct cli *cli, const char *host_id, const char
 
 /* --- choosing a host --- */
 
-/** An open command comes before a newer one that has ended. @return its host; NULL: there is none */
+/** An open command is preferred to a newer one that has ended.
+ * @return the command's host, or NULL if there is no such command */
 static const char *find_newest(struct cli *cli, json_t *rows, const char *command, bool must_be_open)
 {
     const char *host_id, *found = NULL, *found_rank = "";
@@ -244,7 +245,8 @@ static const char *make_path(struct cli *cli, const char *host_id)
                         cli_on(cli, "stop") ? "/cancel" : "");
 }
 
-/** The list may be older than another caller's order, which must not send this one on to the next host. */
+/** The list of hosts may be older than another caller's order. That order must not make this caller move
+ * on to the next host. */
 static void read_row_again(struct cli *cli, json_t *rows, const char *host_id)
 {
     json_t *host = NULL;
@@ -253,7 +255,8 @@ static void read_row_again(struct cli *cli, json_t *rows, const char *host_id)
     json_decref(host);
 }
 
-/** The first by name that would take the order; if none would, the first, whose refusal then says why. */
+/** Picks the first host by name that would accept the order. If none would, picks the first host, whose
+ * refusal then says why. */
 static enum cli_exit find_willing(struct cli *cli, json_t *rows, const json_t *body, const char **out)
 {
     const char *host_id;
@@ -274,7 +277,8 @@ static enum cli_exit find_willing(struct cli *cli, json_t *rows, const json_t *b
     return CLI_DONE;
 }
 
-/** A line that is printed for repeating the request must go to the same host, whatever the others do by then. */
+/** A command line that is printed for repeating the request must go to the same host, whatever the other
+ * hosts do by then. */
 static void note_choice(struct cli *cli, const char *host_id)
 {
     const char **words = arena_new(&cli->arena, (cli->argument_count + 2) * sizeof *words);

@@ -29,7 +29,7 @@ json_t *service_hosts_find_row(const json_t *host, const char *artifact)
     return NULL;
 }
 
-/* A host with a missing or unknown value is in production, which is the first. */
+/* A host with a missing or unknown value is in production, which is the first environment. */
 static const char *find_environment(struct cli *cli, const json_t *environments, const json_t *host)
 {
     const json_t *names = json_object_get(environments, "names"),

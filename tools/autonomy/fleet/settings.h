@@ -15,6 +15,6 @@ enum cli_exit settings_check_set(struct cli *cli, const char *labels, struct jso
 
 /* --- settings_shared.c --- */
 
-/** @param services  with commas between */
+/** @param services  names separated by commas */
 enum cli_exit settings_set_shared(struct cli *cli, const char *services, struct json_t *body,
                                   const char *by_name) MUST_USE;

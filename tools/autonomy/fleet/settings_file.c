@@ -53,7 +53,8 @@ static bool fits_bare(const char *value, bool is_exported)
     return true;
 }
 
-/** Python's dotenv undoes \\ and expands ${NAME} even here. For it and Compose, \' doesn't close the quote. */
+/** Python's dotenv unescapes \\ and expands ${NAME} even in single quotes. For dotenv and Compose, \'
+ * doesn't close the quote. */
 static bool fits_single_quotes(const char *value)
 {
     return strpbrk(value, "'\r") == NULL && strstr(value, "\\\\") == NULL && strstr(value, "${") == NULL &&
@@ -135,9 +136,8 @@ static const char *parse_comment(struct parser *self)
     const char *comment = take_rest(self);
     if (strchr(comment, '\r') != NULL)
         return USE_LF;
-    return ends_with_backslash(comment) /* before version 254, systemd continues it */
-               ? DIFFERS "remove the backslash at the end of the comment"
-               : NULL;
+    /* Before version 254, systemd continues such a comment on the next line. */
+    return ends_with_backslash(comment) ? DIFFERS "remove the backslash at the end of the comment" : NULL;
 }
 
 /** A shell takes no value from `A = 1`, and systemd none from `export A=1`, so neither has a second reading. */

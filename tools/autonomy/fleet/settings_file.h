@@ -4,7 +4,8 @@
 
 #include "base/archive/environment_file.h"
 
-/** @param path  for messages  @param out  in the file's order; NULL: it has none
- * @return why the file is refused, with a line for each fault; NULL: it isn't */
+/** @param path  for messages
+ * @param out  gets the variables in the file's order; NULL if the file has none
+ * @return why the file is refused, with a line for each fault; NULL if it is accepted */
 const char *settings_file_parse(const char *path, struct span text, struct arena *arena,
                                 struct variable **out) MUST_USE;

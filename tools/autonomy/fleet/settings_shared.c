@@ -15,7 +15,7 @@
 struct errand {
     struct cli *cli;
     json_t *body;
-    const char *command; /* its id */
+    const char *command; /* the command's id */
     json_t
         *targets; /* {artifact, labels}; `started` is the answer to a change that still has to be followed */
     json_t *outcomes;
@@ -52,7 +52,8 @@ static enum cli_exit count_hosts(struct cli *cli, const char *labels, json_int_t
     return exit;
 }
 
-/* A host in none of these scopes may have the old secret from a file. @param first  of the artifact's targets */
+/* A host in none of these scopes may have the old secret from a file.
+ * @param first  the index of the artifact's first target */
 static enum cli_exit refuse_left_out(const struct errand *self, size_t first)
 {
     struct cli *cli = self->cli;
@@ -183,7 +184,8 @@ static enum cli_exit change_one(struct errand *self, size_t position)
     return follow(self, target, position + 1 < json_array_size(self->targets));
 }
 
-/* A password that has repaired one service is proven, and the next service is probably failing too. So that one doesn't wait. */
+/* A password that has repaired one service is proven, and the next service is probably failing too. So
+ * the next service's change starts without waiting. */
 static enum cli_exit change_all(struct errand *self)
 {
     const size_t count = json_array_size(self->targets);

@@ -50,7 +50,7 @@ static enum cli_exit give_order(const struct errand *self, json_t *host)
     struct cli *cli = self->cli;
     const char *path = make_path(self, member_text(cli, host, "host_id"));
     struct cluster_answer answer;
-    random_id(cli->client->request_id); /* or the cluster would repeat its answer */
+    random_id(cli->client->request_id); /* a new id, or the cluster would repeat its previous answer */
     cluster_client_send(cli->client, "POST", path, json_value_text(cli, self->body), &answer);
     const enum cli_exit exit = answer.exit == CLI_FAILED && answer.status < 500 ? CLI_DONE : answer.exit;
     if (exit != CLI_DONE)
@@ -115,7 +115,7 @@ static void look_at_host(const struct errand *self, json_t *host)
     json_decref(now);
 }
 
-/* --- all of them --- */
+/* --- all hosts --- */
 
 static bool take_round(void *context, enum cli_exit *exit)
 {
@@ -140,7 +140,7 @@ static bool take_round(void *context, enum cli_exit *exit)
     return !waits;
 }
 
-/** @return "": none */
+/** @return the names of the hosts in this state; "" if there are none */
 static const char *name_hosts(const struct errand *self, const char *state)
 {
     struct bytes names;
@@ -173,7 +173,7 @@ static enum cli_exit sum_up(const struct errand *self, enum cli_exit exit)
     return exit;
 }
 
-/** Refusals are final here, so the question leaves those hosts out. */
+/** Refusals are final here, so the question leaves out the hosts that refuse. */
 static enum cli_exit preview_hosts(const struct errand *self)
 {
     struct cli *cli = self->cli;
@@ -198,7 +198,7 @@ static enum cli_exit carry_out(struct errand *self)
 {
     struct cli *cli = self->cli;
     const bool is_dry = cli_on(cli, "dry-run"), asks = self->stops && cli_value(cli, "labels") != NULL;
-    if (asks) /* all of them are meant, so no host has to stay up for another */
+    if (asks) /* all the hosts are to stop, so none has to stay up for another */
         json_object_update_new(self->body, json_pack("{s:b, s:b, s:b}", "despite_max_parallel", 1,
                                                      "despite_one_per", 1, "despite_down", 1));
     enum cli_exit exit = is_dry || asks ? preview_hosts(self) : CLI_DONE;
@@ -213,7 +213,8 @@ static enum cli_exit carry_out(struct errand *self)
     return sum_up(self, exit == CLI_DONE && !is_dry ? service_hosts_repeat(cli, take_round, self) : exit);
 }
 
-/* Only its own host would refuse, and the others would serve in the middle of a migration. */
+/* Only the host that runs a one-off command would refuse, and the other hosts would serve in the middle
+ * of a migration. */
 static enum cli_exit check_no_command_runs(const struct errand *self, json_t *rows)
 {
     struct cli *cli = self->cli;

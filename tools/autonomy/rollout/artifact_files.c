@@ -14,7 +14,8 @@
 struct choice {
     struct cli *cli;
     const char *folder, *name;
-    const char *patterns[CLI_ARGUMENTS_MAX]; /* for each of `given`; NULL: it is another flag */
+    /* One for each item of `given`; NULL if the item is a different flag. */
+    const char *patterns[CLI_ARGUMENTS_MAX];
     bool has_matched[CLI_ARGUMENTS_MAX];
     const char *secret; /* the first file that is refused; NULL: none */
 };
@@ -59,7 +60,7 @@ static bool is_named_by(struct choice *self, const char *flag, const char *path)
 
 /* --- what isn't packed unless it is named --- */
 
-/** A link to an absolute path, such as /etc/shop/.env, brings nothing along. */
+/** A link to an absolute path, such as /etc/shop/.env, puts no secrets into the archive. */
 static bool may_hold_secrets(const char *full)
 {
     static const char *const templates[] = {".env.example", ".env.sample", ".env.template", ".env.dist"};

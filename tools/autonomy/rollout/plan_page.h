@@ -3,5 +3,5 @@
 
 #include "tools/autonomy/cli/cli.h"
 
-/** @param path  of the plans, which come ordered by id */
+/** @param path  the API path that lists the plans, ordered by id */
 enum cli_exit plan_page_print(struct cli *cli, const char *path);

@@ -54,7 +54,7 @@ static void check_switch(const struct sim_program *program)
             "one-off/rollback", "%s leaves its version, and doesn't stop its command", program->host->name);
 }
 
-/** @return how many are open */
+/** @return the number of commands that are still open */
 static uint32_t check_records(void)
 {
     uint32_t open = 0;
@@ -109,7 +109,7 @@ static void harm_host(struct sim_host *host)
     }
 }
 
-/* Trouble comes within moments of the order, so that it meets each of its steps. */
+/* Faults come within moments of the order, so that they hit every step of it. */
 static void play_round(void)
 {
     struct sim_host *host = &fleet.hosts[world_draw(0, fleet.count - 1)];
@@ -137,7 +137,7 @@ void play_one_offs(void)
 {
     starts = json_object();
     denials = json_object();
-    day.is_calm = true; /* the trouble is this file's own */
+    day.is_calm = true; /* this scenario injects its own faults */
     day.max_parallel = 1;
     day_form_cluster(3);
     fleet.watch_action = check_switch;

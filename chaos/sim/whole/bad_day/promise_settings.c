@@ -1,7 +1,8 @@
-/* It comes back, for settings: a host serves if the completed value would start there, or an unfinished one that has served on it. */
+/* The promise "It comes back", for settings: a host must serve if its worker would start with the
+ * completed value, or with an unfinished value that has already served on that host. */
 #include "chaos/sim/whole/bad_day/bad_day.h"
 
-static uint64_t served[FLEET_HOSTS_MAX]; /* values, as bits */
+static uint64_t served[FLEET_HOSTS_MAX]; /* for each host, a bit for each value that has served there */
 
 bool settings_would_start(uint32_t value)
 {

@@ -1,4 +1,5 @@
-/* Two workers on one host. The truth is where the proxy sends the users, and which keepers live. */
+/* Checks hosts that run two workers. The checks go by where the proxy sends the users, and which keepers
+ * are alive. */
 #include "chaos/sim/whole/bad_day/truth.h"
 
 #define RETIRE_MS (SIM_WARM_MS + SIM_STOP_MS)

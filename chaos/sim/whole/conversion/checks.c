@@ -18,8 +18,8 @@
 #define ANSWER_MS  (10 * SECOND_MS)
 #define REST_MS    (3 * MINUTE_MS)
 
-static uint64_t conversions; /* that were begun; a crash may discard one */
-static uint64_t installed;   /* the number of the first that a node has switched to; 0: none */
+static uint64_t conversions; /* how many conversions were begun; a crash may discard one */
+static uint64_t installed;   /* the number of the first conversion that a node has switched to; 0: none */
 
 static struct alarm next_write;
 static bool is_acknowledged[WRITES_MAX];
@@ -46,7 +46,7 @@ WRAP(converted_mark, enum error_code, struct fsm *fsm, struct error *error)
     return code == ERROR_OK ? REAL(converted_mark)(fsm, error) : code;
 }
 
-/* @return 0: its state comes from no conversion */
+/* @return 0 if the node's state doesn't come from a conversion */
 static uint64_t read_number(const struct process *node)
 {
     const struct store_key key = number_key();
@@ -176,7 +176,7 @@ void conversion_check_end(void)
                 node->name, node->node->service.conversion);
     const struct process *leader = world_leader();
     const struct fsm_state wanted = describe_node(leader);
-    bool was_member[WORLD_NODES_MAX] = {0}; /* another may join while these are asked */
+    bool was_member[WORLD_NODES_MAX] = {0}; /* another node may join while the members are queried */
     EACH_PROCESS (node) {
         const struct fsm_state state = describe_node(node);
         was_member[node->number] = is_member(leader, node);

@@ -15,9 +15,9 @@
 /* machines.c */
 /** Stops a node cleanly, or kills it, or cuts its power, which may take the end of its audit folder. */
 void machines_stop(struct process *node);
-/** For a node that is down. */
+/** Installs the old release or this build. The node must be down. */
 void machines_install(struct process *node, bool is_old);
-/** As `autonomyd recover convert` does. */
+/** Orders a conversion, as `autonomyd recover convert` does. */
 void machines_order_conversion(const struct process *node, const struct process *without);
 
 /* trouble.c */

@@ -14,7 +14,8 @@
 
 #define STATE_PREFIX "state."
 
-static const struct process *orders[WORLD_NODES_MAX]; /* the member to give up, until the node reads that */
+/* For each node, the member to give up; kept until the node reads the order. */
+static const struct process *orders[WORLD_NODES_MAX];
 
 WRAP(retired_is_founding, bool, struct fsm *fsm, const struct entry *entry)
 {

@@ -6,7 +6,7 @@
 #define ORDER_MS    (2 * MINUTE_MS)
 #define PATIENCE_MS (30 * SECOND_MS)
 
-static struct process *away; /* since before the upgrade; NULL: none is */
+static struct process *away; /* the node that has been absent since before the upgrade, or NULL */
 static bool has_changed_members;
 
 static struct process *draw_present_node(void)
@@ -117,7 +117,7 @@ static void order_conversion(void)
     conversion_watch(world_draw(0, 3000));
 }
 
-/* The operator may give the member up, and yet it returns. */
+/* The operator may give up on the absent member, which may return all the same. */
 static void await_absent_member(void)
 {
     conversion_watch(world_draw(0, 20000));
@@ -144,13 +144,14 @@ static void watch_for_conversion(void)
         conversion_watch(SECOND_MS);
 }
 
-/* It has neither a state, nor a log that shows it the need for a conversion. */
+/* A half-joined node has neither a state nor a log that shows the need for a conversion. */
 static bool is_half_joined(const struct process *node)
 {
     return node->node->service.applied_index == 0 && !state_is_retired(node->node->service.state);
 }
 
-/* The others wait for a member whose joining the upgrade has interrupted. The operator does what they print. */
+/* The other nodes wait for a member whose joining the upgrade has interrupted. The operator follows the
+ * advice that they print. */
 static void give_up_half_joined_nodes(void)
 {
     bool is_stopped[WORLD_NODES_MAX] = {0};
@@ -181,7 +182,7 @@ void play_conversion(void)
         await_absent_member();
     conversion_watch(world_draw(0, 10000));
     if (world_chance(30))
-        (void)process_add(""); /* it meets the old log, or a snapshot */
+        (void)process_add(""); /* the new node receives the old log, or a snapshot */
     conversion_watch(world_draw(0, 20000));
     conversion_trouble_end();
     if (has_changed_members)

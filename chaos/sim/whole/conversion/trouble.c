@@ -6,7 +6,7 @@
 enum harm { HARM_CRASH, HARM_ISOLATE, HARM_CUT, HARM_FREEZE, HARM_DISK, HARM_DELAY, HARMS };
 
 static struct strike {
-    struct alarm end; /* set while it lasts */
+    struct alarm end; /* set while the fault lasts */
     enum harm harm;
     uint32_t other;
 } strikes[WORLD_NODES_MAX];

@@ -22,7 +22,7 @@ void hint_read_output(struct hint *self, struct keeper_log *log, const char *out
 {
     static const char line[] = "edged: " HINT_SUDO "\n";
     self->saw_sudo |= hint_blames_sudo(output, length);
-    /* matches an upper- or lower-case P. */
+    /* The first letter is left out, so that both P and p match. */
     self->saw_refusal |=
         contains(output, length, "ermission denied") || contains(output, length, "peration not permitted");
     if (!self->saw_sudo || self->is_logged ||

@@ -21,5 +21,5 @@ void start_plan_roll_back(struct apply *apply, struct plan *plan, const char *re
 void start_plan_retire(struct apply *apply, struct plan *plan, const char *successor);
 /** Deletes the host records of a plan that was replaced, as many as `budget` allows. It does nothing to any other plan. */
 void start_plan_sweep(struct apply *apply, struct plan *plan, uint32_t *budget);
-/** After a recovery, pauses every new revision that is under way. */
+/** After a recovery, pauses every change of settings and restart that is under way, except undos. */
 void start_plans_pause_all(struct apply *apply, const char *why);

@@ -352,7 +352,6 @@ int main(int argc, char **argv)
 {
     struct edge_settings settings;
     struct error error = {0};
-    struct arena arena;
     const char *config = NULL;
     bool check = false;
     portable_init();
@@ -370,7 +369,7 @@ int main(int argc, char **argv)
     int code = read_arguments(argc, argv, &config, &check);
     if (code >= 0)
         return code;
-    arena_init(&arena, SETTINGS_MEMORY);
+    SCOPED_ARENA(arena, SETTINGS_MEMORY);
     if (load_settings(config, &arena, &settings, &error) != ERROR_OK)
         code = exit_code_of(error.code);
     else if (check)
@@ -379,6 +378,5 @@ int main(int argc, char **argv)
         code = run_or_launch(config, &settings, &arena, &error);
     if (error.code != ERROR_OK)
         log_queue_write_last("%sedged: %s", logger_prefix(LOGGER_ERROR), error.message);
-    arena_done(&arena);
     return code;
 }

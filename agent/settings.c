@@ -215,17 +215,15 @@ enum error_code edge_settings_parse(const char *path, struct span text, struct a
 {
     struct document document;
     struct edge_settings settings = {0};
-    struct bytes faults;
     enum error_code code = document_parse(path, text.data, text.bytes, &schema, &document, error);
     if (code != ERROR_OK)
         return code;
-    bytes_init(&faults, 0);
+    SCOPED_BYTES(faults, 0);
     if (!document_take(&document, document.json, &schema, arena, &settings, &faults))
         code = error_set(error, ERROR_INVALID, "%.*s", (int)faults.length - 1, (const char *)faults.data);
     else if (complete(arena, &settings, error) != ERROR_OK)
         code = error_prefix(error, "%s", path);
     settings.has_confine = json_is_boolean(json_object_get(document.json, "confine"));
-    bytes_done(&faults);
     document_done(&document);
     if (code == ERROR_OK)
         *out = settings;
@@ -235,12 +233,10 @@ enum error_code edge_settings_parse(const char *path, struct span text, struct a
 enum error_code edge_settings_load(const char *path, struct arena *arena, struct edge_settings *out,
                                    struct error *error)
 {
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     enum error_code code = file_read(path, &text, error);
     if (code == ERROR_OK)
         code = edge_settings_parse(path, bytes_span(&text), arena, out, error);
-    bytes_done(&text);
     return code;
 }
 

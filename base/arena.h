@@ -14,6 +14,8 @@ struct arena {
 void arena_init(struct arena *self, size_t used_max);
 void arena_done(struct arena *self);  /* frees everything */
 void arena_clear(struct arena *self); /* keeps one block for the next round */
+/** Declares an arena that is freed on every way out of its block. */
+#define SCOPED_ARENA(name, max) __attribute__((cleanup(arena_done))) struct arena name = {.used_max = (max)}
 /** Would so many bytes more stay within the bound? */
 bool arena_has_room(const struct arena *self, size_t bytes);
 /** Zeroed, aligned for any type. Never NULL, past the bound either: what somebody sends or has stored must not

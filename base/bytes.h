@@ -34,6 +34,8 @@ void bytes_init(struct bytes *self, size_t length_max);
 void bytes_done(struct bytes *self);
 /** The same for a secret: nothing of it stays in memory. */
 void bytes_forget(struct bytes *self);
+/** Declares a buffer that is freed on every way out of its block. A secret needs bytes_forget() instead. */
+#define SCOPED_BYTES(name, max) __attribute__((cleanup(bytes_done))) struct bytes name = {.length_max = (max)}
 void bytes_clear(struct bytes *self); /* keeps the memory */
 void bytes_append(struct bytes *self, const void *data, size_t length);
 void bytes_append_text(struct bytes *self, const char *text);

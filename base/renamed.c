@@ -15,13 +15,11 @@ static const char *const renamed[][2] = {
 
 static const char *replace_all(const char *text, const char *older, const char *newer, struct arena *arena)
 {
-    struct bytes out;
-    bytes_init(&out, 0);
+    SCOPED_BYTES(out, 0);
     for (const char *at; (at = strstr(text, older)) != NULL; text = at + strlen(older))
         bytes_printf(&out, "%.*s%s", (int)(at - text), text, newer);
     bytes_append_text(&out, text);
     text = arena_text(arena, (const char *)out.data, out.length);
-    bytes_done(&out);
     return text;
 }
 

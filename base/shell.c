@@ -21,10 +21,8 @@ void shell_append_word(struct bytes *out, const char *text)
 
 const char *shell_word(const char *text, struct arena *arena)
 {
-    struct bytes word;
-    bytes_init(&word, 0);
+    SCOPED_BYTES(word, 0);
     shell_append_word(&word, text);
     text = arena_text(arena, (const char *)word.data, word.length);
-    bytes_done(&word);
     return text;
 }

@@ -424,13 +424,12 @@ static enum error_code write_first_configuration(struct consensus *self, const s
 {
     struct configuration configuration = {.count = 1};
     struct configuration_member *member = &configuration.members[0];
-    struct bytes payload;
     const uint64_t term = state->term > 0 ? state->term : 1;
     enum error_code code = ERROR_OK;
 
     *member = (struct configuration_member){.node_id = self->identity.node_id, .role = MEMBER_VOTER};
     memcpy(member->address, self->advertise_address, strlen(self->advertise_address) + 1);
-    bytes_init(&payload, 0);
+    SCOPED_BYTES(payload, 0);
     configuration_encode(&configuration, &payload);
     if (log_last_index(self->log) <= state->index) {
         code = log_vote_write(self->log, term, 0, error);
@@ -441,7 +440,6 @@ static enum error_code write_first_configuration(struct consensus *self, const s
         if (code == ERROR_OK)
             log_append(self->log, &entry, 1);
     }
-    bytes_done(&payload);
     if (code != ERROR_OK)
         return code;
     worker_drain(self->log_worker);

@@ -128,20 +128,18 @@ static void submit_group(struct consensus *self, struct span office)
  * before it. What a successor was asked meanwhile goes with it. */
 static void take_office(struct consensus *self)
 {
-    struct bytes command;
     const struct machine *machine = &self->options.machine;
     const char *cause = self->seen.by_transfer ? "transfer" : self->contact.crashed ? "crash" : "election";
 
     if (self->seen.role != CONSENSUS_LEADER || self->elected_term == self->seen.term ||
         self->seen.transferee != 0 || self->snapshots.retired || !clock_ready(self))
         return;
-    bytes_init(&command, COMMAND_BYTES_MAX);
+    SCOPED_BYTES(command, COMMAND_BYTES_MAX);
     machine->elected(machine->context, self->identity.node_id, self->seen.term, cause,
                      consensus_time_ms(self), &command);
     CHECK(!command.overflow && command.length > 0, "the command to take office has %zu bytes",
           command.length);
     submit_group(self, bytes_span(&command));
-    bytes_done(&command);
     self->contact.crashed = false;
 }
 

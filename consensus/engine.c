@@ -200,16 +200,14 @@ enum error_code engine_last_configuration(const struct log *log, struct configur
                                           struct error *error)
 {
     struct log_snapshot snapshot;
-    struct bytes change;
 
     *out = (struct configuration){0};
-    bytes_init(&change, 0);
+    SCOPED_BYTES(change, 0);
     uint64_t index = log_change_before(log, log_last_index(log), &change);
     struct span payload = bytes_span(&change);
     if (index == 0) {
         log_snapshot(log, &snapshot);
         if (snapshot.index == 0) { /* joining: it has none yet */
-            bytes_done(&change);
             return ERROR_OK;
         }
         index = snapshot.configuration_index;
@@ -219,7 +217,6 @@ enum error_code engine_last_configuration(const struct log *log, struct configur
     if (code != ERROR_OK)
         error_prefix(error, "the log's configuration at %" PRIu64 " is damaged", index);
     out->index = index;
-    bytes_done(&change);
     return code;
 }
 

@@ -308,7 +308,6 @@ uint64_t log_append(struct log *self, const struct entry *entries, uint32_t coun
 {
     uint8_t first_key[LOG_KEY_BYTES], limit_key[LOG_KEY_BYTES];
     uint64_t last_before = self->last_index;
-    struct bytes value;
     CHECK(count > 0, "an append of nothing");
     CHECK(entries[0].index > self->snapshot.index && entries[0].index >= self->first_index &&
               entries[0].index <= self->last_index + 1,
@@ -321,10 +320,9 @@ uint64_t log_append(struct log *self, const struct entry *entries, uint32_t coun
     self->operation++;
     if (entries[0].index <= self->last_index)
         memory_truncate(self, entries[0].index);
-    bytes_init(&value, 0);
+    SCOPED_BYTES(value, 0);
     for (uint32_t i = 0; i < count; i++)
         add_entry(self, &entries[i], &value);
-    bytes_done(&value);
     if (self->last_index < last_before) /* what isn't overwritten must go */
         kv_batch_delete_range(self->gathered, log_entry_key(self->last_index + 1, first_key),
                               log_entry_key(last_before + 1, limit_key));
@@ -501,17 +499,15 @@ enum error_code log_force(struct log *self, uint64_t generation, const struct en
 enum error_code log_replace(struct log *self, const struct entry *entry, struct error *error)
 {
     uint8_t key[LOG_KEY_BYTES];
-    struct bytes value;
     CHECK(entry->type == ENTRY_COMMAND && entry->term == log_term_of(self, entry->index),
           "entry %" PRIu64 " is replaced by another of its kind", entry->index);
     CHECK(self->cache.count == 0 && self->operation == 0, "something was appended since this log was opened");
-    bytes_init(&value, 0);
+    SCOPED_BYTES(value, 0);
     log_entry_encode(entry, &value);
     struct kv_batch *batch = kv_batch_new();
     kv_batch_put(batch, log_entry_key(entry->index, key), bytes_span(&value));
     const enum error_code code = log_write_now(self, batch, error);
     kv_batch_free(batch);
-    bytes_done(&value);
     return code;
 }
 

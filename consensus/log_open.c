@@ -222,21 +222,18 @@ static enum error_code compare_mark(struct log *self, const struct log_mark_reco
 enum error_code log_read_mark(const struct log *self, struct arena *arena, struct log_mark_record *out,
                               struct error *error)
 {
-    struct bytes content;
-    bytes_init(&content, 0);
+    SCOPED_BYTES(content, 0);
     enum error_code code = disk_small_read(self->mark_path, &content, error);
     if (code == ERROR_OK)
         code = log_mark_decode(bytes_span(&content), arena, out, error);
-    bytes_done(&content);
     return code;
 }
 
 static enum error_code check_mark(struct log *self, struct error *error)
 {
-    struct arena arena;
     struct log_mark_record mark = {0};
     struct error cause = {0};
-    arena_init(&arena, 4 * DISK_SMALL_BYTES_MAX);
+    SCOPED_ARENA(arena, 4 * DISK_SMALL_BYTES_MAX);
     enum error_code code = log_read_mark(self, &arena, &mark, &cause);
     if (code == ERROR_OK)
         code = compare_mark(self, &mark, error);
@@ -246,7 +243,6 @@ static enum error_code check_mark(struct log *self, struct error *error)
         code = damaged(self, error, "its mark can't be read: %s", cause.message);
     else
         *error = cause;
-    arena_done(&arena);
     return code;
 }
 

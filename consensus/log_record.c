@@ -116,20 +116,17 @@ enum error_code log_entry_decode(struct span key, struct span value, struct entr
 static void put_record(struct kv_batch *batch, const char *key, const struct schema *schema,
                        const void *record)
 {
-    struct bytes value;
-    bytes_init(&value, 0);
+    SCOPED_BYTES(value, 0);
     bytes_extend(&value, 4);
     schema_pack(schema, record, &value);
     put_u32(value.data, crc32c(crc32c(0, key, strlen(key)), value.data + 4, value.length - 4));
     kv_batch_put(batch, span_text(key), bytes_span(&value));
-    bytes_done(&value);
 }
 
 static enum error_code get_record(struct kv *kv, const char *key, const struct schema *schema,
                                   struct arena *arena, void *record, struct error *error)
 {
-    struct bytes value;
-    bytes_init(&value, 0);
+    SCOPED_BYTES(value, 0);
     enum error_code code = kv_get(kv, NULL, span_text(key), &value, error);
     if (code == ERROR_OK &&
         (value.length < 4 ||
@@ -137,7 +134,6 @@ static enum error_code get_record(struct kv *kv, const char *key, const struct s
         code = error_set(error, ERROR_CORRUPT, "the record \"%s\" fails its checksum", schema->name);
     if (code == ERROR_OK)
         code = schema_unpack(schema, span_of(value.data + 4, value.length - 4), arena, record, error);
-    bytes_done(&value);
     return code;
 }
 
@@ -160,9 +156,8 @@ static void copy_text(char *out, size_t out_bytes, const char *text)
 
 enum error_code log_get_meta(struct log *self, struct error *error)
 {
-    struct arena arena;
     struct meta meta = {0};
-    arena_init(&arena, MEMORY_MAX);
+    SCOPED_ARENA(arena, MEMORY_MAX);
     enum error_code code = get_record(self->kv, KEY_META, &meta_schema, &arena, &meta, error);
     if (code == ERROR_OK) {
         self->term = meta.term;
@@ -173,7 +168,6 @@ enum error_code log_get_meta(struct log *self, struct error *error)
         copy_text(self->identity.cluster_id, sizeof(self->identity.cluster_id), meta.cluster_id);
         copy_text(self->identity.incarnation, sizeof(self->identity.incarnation), meta.incarnation);
     }
-    arena_done(&arena);
     return code;
 }
 
@@ -189,9 +183,8 @@ void log_put_snapshot(const struct log_snapshot *snapshot, struct kv_batch *batc
 
 enum error_code log_get_snapshot(struct log *self, struct error *error)
 {
-    struct arena arena;
     struct snapshot_record record = {0};
-    arena_init(&arena, MEMORY_MAX);
+    SCOPED_ARENA(arena, MEMORY_MAX);
     enum error_code code = get_record(self->kv, KEY_SNAP, &snapshot_schema, &arena, &record, error);
     if (code == ERROR_OK) {
         struct log_snapshot *out = &self->snapshot;
@@ -201,7 +194,6 @@ enum error_code log_get_snapshot(struct log *self, struct error *error)
         if (record.configuration.bytes > 0)
             memcpy(out->configuration, record.configuration.data, record.configuration.bytes);
     }
-    arena_done(&arena);
     return code;
 }
 
@@ -213,13 +205,11 @@ void log_put_state_folder(const char *name, struct kv_batch *batch)
 
 enum error_code log_get_state_folder(struct log *self, struct error *error)
 {
-    struct arena arena;
     struct folder_record record = {0};
-    arena_init(&arena, MEMORY_MAX);
+    SCOPED_ARENA(arena, MEMORY_MAX);
     enum error_code code = get_record(self->kv, KEY_FOLDER, &folder_schema, &arena, &record, error);
     if (code == ERROR_OK)
         copy_text(self->state_folder, sizeof(self->state_folder), record.name);
-    arena_done(&arena);
     return code;
 }
 

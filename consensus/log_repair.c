@@ -66,11 +66,9 @@ enum error_code log_verify(struct log *self, uint64_t *next, uint64_t *bytes, st
 static void put_entry(struct kv_batch *batch, const struct entry *entry)
 {
     uint8_t key[LOG_KEY_BYTES];
-    struct bytes value;
-    bytes_init(&value, 0);
+    SCOPED_BYTES(value, 0);
     log_entry_encode(entry, &value);
     kv_batch_put(batch, log_entry_key(entry->index, key), bytes_span(&value));
-    bytes_done(&value);
 }
 
 /* Makes `log.ready` from the entries in `batch`, and the records that are in memory. */
@@ -205,14 +203,12 @@ static enum error_code seek_entry(struct kv *kv, uint64_t index, uint64_t *found
  * @param missing  how the lookup of the next entry failed */
 static enum error_code prove_end(struct log *self, const struct error *missing, struct error *error)
 {
-    struct bytes value;
     struct entry entry;
     struct error walk = {0};
     uint64_t found = 0;
-    bytes_init(&value, 0);
+    SCOPED_BYTES(value, 0);
     bool is_end = get_entry(self->kv, self->last_index, &value, &entry, &walk) == ERROR_OK &&
                   entry.term == log_term_of(self, self->last_index);
-    bytes_done(&value);
     if (is_end && missing->code == ERROR_OK)
         is_end = seek_entry(self->kv, self->last_index + 1, &found, &walk) == ERROR_OK && found == 0;
     else if (is_end)
@@ -225,17 +221,15 @@ static enum error_code prove_end(struct log *self, const struct error *missing, 
 
 static enum error_code save_entries(struct log *self, struct kv_batch *batch, struct error *error)
 {
-    struct bytes value;
     struct entry entry;
     struct error missing = {0};
     enum error_code code = ERROR_OK;
-    bytes_init(&value, 0);
+    SCOPED_BYTES(value, 0);
     while (code == ERROR_OK &&
            get_entry(self->kv, self->last_index + 1, &value, &entry, &missing) == ERROR_OK) {
         code = log_add_stored(self, &entry, false, error);
         put_entry(batch, &entry);
     }
-    bytes_done(&value);
     return code ? code : prove_end(self, &missing, error);
 }
 
@@ -246,7 +240,6 @@ static enum error_code save_entries(struct log *self, struct kv_batch *batch, st
 static enum error_code switch_to_tail(struct log *self, struct kv *tail, uint64_t state_index,
                                       struct error *error)
 {
-    struct arena arena;
     struct log_mark_record mark = {0};
     uint64_t first = 0;
     const bool has_earlier_vote = self->kv != NULL && log_get_meta(self, error) == ERROR_OK;
@@ -256,9 +249,8 @@ static enum error_code switch_to_tail(struct log *self, struct kv *tail, uint64_
         return error_set(error, ERROR_CORRUPT, "entries after %" PRIu64 " may be lost", state_index);
     if (log_get_meta(self, error) == ERROR_OK)
         return ERROR_OK;
-    arena_init(&arena, 4 * DISK_SMALL_BYTES_MAX);
+    SCOPED_ARENA(arena, 4 * DISK_SMALL_BYTES_MAX);
     const bool has_witness = log_read_mark(self, &arena, &mark, error) == ERROR_OK && mark.index >= first;
-    arena_done(&arena);
     if (!has_earlier_vote || !has_witness)
         return error_set(error, ERROR_CORRUPT, "a vote may be lost");
     if (mark.current_term > self->term || (mark.current_term == self->term && self->vote == 0)) {
@@ -316,12 +308,10 @@ enum error_code log_salvage(struct log *self, const char *state_folder, const st
 uint64_t log_look_at_mark(const char *folder)
 {
     struct log *self = log_new(&(struct log_options){.folder = folder});
-    struct arena arena;
     struct log_mark_record mark = {0};
     struct error error = {0};
-    arena_init(&arena, 4 * DISK_SMALL_BYTES_MAX);
+    SCOPED_ARENA(arena, 4 * DISK_SMALL_BYTES_MAX);
     const uint64_t index = log_read_mark(self, &arena, &mark, &error) == ERROR_OK ? mark.index : 0;
-    arena_done(&arena);
     log_free(self);
     return index;
 }

@@ -165,12 +165,10 @@ void log_mark_current(const struct log *self, struct log_mark_record *out)
 enum error_code log_mark_write_now(struct log *self, struct error *error)
 {
     struct log_mark_record mark;
-    struct bytes content;
-    bytes_init(&content, DISK_SMALL_BYTES_MAX);
+    SCOPED_BYTES(content, DISK_SMALL_BYTES_MAX);
     log_mark_current(self, &mark);
     log_mark_encode(&mark, &content);
     enum error_code code = disk_small_write(self->mark_path, bytes_span(&content), error);
-    bytes_done(&content);
     self->mark_written = code == ERROR_OK;
     return code;
 }

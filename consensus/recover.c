@@ -111,7 +111,6 @@ enum error_code consensus_force_quorum(struct consensus *self, struct span comma
 {
     struct consensus_survey survey;
     struct entry entries[2];
-    struct bytes payload;
     enum error_code code = consensus_survey(self, &survey, error);
 
     if (code != ERROR_OK)
@@ -120,11 +119,10 @@ enum error_code consensus_force_quorum(struct consensus *self, struct span comma
         return error_set(error, ERROR_CONFLICT, "this node is the only voter already; start it");
     if (strlen(self->advertise_address) >= ADDRESS_BYTES_MAX)
         return error_set(error, ERROR_INVALID, "the address %s is too long", self->advertise_address);
-    bytes_init(&payload, 0);
+    SCOPED_BYTES(payload, 0);
     make_forced_entries(self->identity.node_id, self->advertise_address, survey.last_index,
                         survey.forced_term, command, &payload, entries);
     code = log_force(self->log, survey.forced_generation, entries, 2, error);
-    bytes_done(&payload);
     log_identity(self->log, &self->identity);
     return code;
 }
@@ -157,15 +155,12 @@ enum error_code consensus_force_state(const char *folder, const char *state_fold
 {
     struct wire_identity identity = {.node_id = own->node_id, .generation = state->generation + 1};
     struct entry entries[2];
-    struct bytes payload;
 
     memcpy(identity.cluster_id, state->cluster_id, sizeof identity.cluster_id);
-    bytes_init(&payload, 0);
+    SCOPED_BYTES(payload, 0);
     make_forced_entries(own->node_id, own->address, state->index, forced_term(state->term, own->node_id),
                         command, &payload, entries);
-    const enum error_code code = log_force_behind(folder, &identity, state_folder, state, entries, 2, error);
-    bytes_done(&payload);
-    return code;
+    return log_force_behind(folder, &identity, state_folder, state, entries, 2, error);
 }
 
 /* --- an entry that ends every node --- */

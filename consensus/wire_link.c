@@ -102,15 +102,13 @@ static bool send_payload(struct wire_link *link, const struct bytes *payload)
 static void on_connected(void *context)
 {
     struct wire_link *link = context;
-    struct bytes payload;
-    bytes_init(&payload, 0);
+    SCOPED_BYTES(payload, 0);
     struct wire_hello hello = wire_own_hello(link->wire);
     hello.wanted = link->peer->status.node_id;
     wire_hello_encode(&hello, &payload);
     link->state = LINK_SHAKING;
     wire_stream_timeout(link->stream, WIRE_HANDSHAKE_MS);
     (void)send_payload(link, &payload); /* where it fails, the end follows */
-    bytes_done(&payload);
 }
 
 static bool send_answer(struct wire_link *link, enum wire_refusal refusal, const char *sentence)
@@ -120,12 +118,9 @@ static bool send_answer(struct wire_link *link, enum wire_refusal refusal, const
         .sentence = refusal == WIRE_WELCOME ? NULL : sentence,
         .hello = wire_own_hello(link->wire),
     };
-    struct bytes payload;
-    bytes_init(&payload, 0);
+    SCOPED_BYTES(payload, 0);
     wire_answer_encode(&answer, &payload);
-    const bool sent = send_payload(link, &payload);
-    bytes_done(&payload);
-    return sent;
+    return send_payload(link, &payload);
 }
 
 /* --- the handshake
@@ -279,7 +274,6 @@ static void link_frame(struct wire_link *link, struct span payload)
 
 static void link_payload(struct wire_link *link, struct span payload)
 {
-    struct arena arena;
     if (link->state == LINK_OPEN && link->peer == NULL) {
         link_frame(link, payload);
         return;
@@ -288,12 +282,11 @@ static void link_payload(struct wire_link *link, struct span payload)
         link_fail(link, "bytes came back on a connection that only sends");
         return;
     }
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     if (link->peer == NULL)
         link_hello(link, payload, &arena);
     else
         link_answer(link, payload, &arena);
-    arena_done(&arena);
 }
 
 static size_t payload_max(const struct wire_link *link)

@@ -176,9 +176,8 @@ enum error_code command_encode_from(const struct command_type *type, const struc
     enum error_code code = identity_check(origin->request_id, origin->principal, error);
     if (code != ERROR_OK)
         return code;
-    struct bytes packed, tail;
-    bytes_init(&packed, 0);
-    bytes_init(&tail, 0);
+    SCOPED_BYTES(packed, 0);
+    SCOPED_BYTES(tail, 0);
     schema_pack(type->schema, body, &packed);
     const struct envelope envelope = {
         .type = type->number,
@@ -209,8 +208,6 @@ enum error_code command_encode_from(const struct command_type *type, const struc
         bytes_append(out, head, sizeof(head));
         bytes_append(out, tail.data + 1, tail.length - 1);
     }
-    bytes_done(&packed);
-    bytes_done(&tail);
     return code;
 }
 

@@ -76,14 +76,12 @@ bool environments_declare(struct apply *apply, const char *text)
 bool environment_withholds(struct reader reader, const struct field_pair *scope, size_t scope_count,
                            const struct field_pair *labels, size_t label_count)
 {
-    struct arena arena;
     if (reader_meta(reader)->level < LEVEL_8)
         return false;
-    arena_init(&arena, APPLY_PART_BYTES);
+    SCOPED_ARENA(arena, APPLY_PART_BYTES);
     const struct environments all = environments_read(reader, &arena);
     const bool differ =
         environment_of_labels(&all, scope, scope_count) != environment_of_labels(&all, labels, label_count);
-    arena_done(&arena);
     return differ;
 }
 

@@ -436,16 +436,14 @@ static enum error_code command_apply(struct fsm *self, const struct entry *entry
 void command_try(struct store *trial, struct arena *arena, const struct command *command, struct result *out)
 {
     const struct store_meta *meta = store_meta(trial);
-    struct arena own;
+    SCOPED_ARENA(own, ENTRY_ARENA_BYTES);
     struct apply apply = {.store = trial, .arena = &own, .index = meta->index + 1, .term = meta->term};
-    arena_init(&own, ENTRY_ARENA_BYTES);
     bytes_init(&apply.body, RESULT_BODY_BYTES_MAX);
     command_enter(&apply, NULL, command, out);
     (void)store_entry_end(trial);
     out->body =
         span_of(arena_text(arena, (const char *)apply.body.data, apply.body.length), apply.body.length);
     bytes_done(&apply.body);
-    arena_done(&own);
 }
 
 /* --- entries and groups --- */

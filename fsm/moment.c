@@ -88,12 +88,10 @@ struct moment *moment_hold(struct moments *self)
 
 bool moment_recall(struct moment *moment, struct span key, uint64_t *out)
 {
-    struct bytes value;
-    bytes_init(&value, 0);
+    SCOPED_BYTES(value, 0);
     const bool is_kept = kv_recent_get(moment->all->memos, moment->memo_version, key, &value) == KV_PRESENT;
     if (is_kept)
         memcpy(out, value.data, sizeof *out);
-    bytes_done(&value);
     return is_kept;
 }
 

@@ -82,12 +82,9 @@ static struct store_key spare_key(const uint8_t *account)
 static uint64_t count_spare(struct store *store, const uint8_t *account)
 {
     const struct store_key key = spare_key(account);
-    struct bytes value;
-    bytes_init(&value, 0);
+    SCOPED_BYTES(value, 0);
     const bool is_stored = store_get(store, &key, &value);
-    const uint64_t count = is_stored && value.length == 8 ? get_u64(value.data) : 0;
-    bytes_done(&value);
-    return count;
+    return is_stored && value.length == 8 ? get_u64(value.data) : 0;
 }
 
 /** Counts a spare row that is taken or given back, for its account and in the total. */
@@ -148,14 +145,12 @@ static bool may_be_forgotten(const struct store_meta *meta, const struct request
 void request_hash(uint32_t type, uint32_t version, struct span body, uint8_t out[DIGEST_BYTES])
 {
     uint8_t head[8];
-    struct bytes text;
     put_u32(head, type);
     put_u32(head + 4, version);
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     bytes_append(&text, head, sizeof(head));
     bytes_append(&text, body.data, body.bytes);
     hash_once(text.data, text.length, out);
-    bytes_done(&text);
 }
 
 static bool read_request(struct reader reader, struct arena *arena, const struct request_filter *filter,

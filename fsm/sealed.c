@@ -16,23 +16,18 @@ struct span sealed_read_older_keys(struct reader reader, struct arena *arena)
 {
     const struct store_key key = sealed_older_keys_key();
     struct span copy = {0};
-    struct bytes value;
-    bytes_init(&value, 0);
+    SCOPED_BYTES(value, 0);
     if (reader_get(reader, &key, &value) && value.length > 0)
         copy = span_of(memcpy(arena_new(arena, value.length), value.data, value.length), value.length);
-    bytes_done(&value);
     return copy;
 }
 
 const char *sealed_open(struct view *view, const char *binding, struct span sealed, struct arena *arena)
 {
     const struct unsealer unsealer = view_unsealer(view);
-    struct arena keys;
     if (unsealer.open == NULL)
         return NULL;
-    arena_init(&keys, KEYS_ARENA_BYTES);
-    const char *value = unsealer.open(unsealer.context, sealed_read_older_keys(view_reader(view), &keys),
-                                      binding, sealed, arena);
-    arena_done(&keys);
-    return value;
+    SCOPED_ARENA(keys, KEYS_ARENA_BYTES);
+    return unsealer.open(unsealer.context, sealed_read_older_keys(view_reader(view), &keys), binding, sealed,
+                         arena);
 }

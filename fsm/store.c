@@ -142,8 +142,7 @@ static void meta_pack(const struct store_meta *meta, struct bytes *out)
 
 static enum error_code meta_unpack(struct span packed, struct store_meta *out, struct error *error)
 {
-    struct arena arena;
-    arena_init(&arena, META_ARENA_BYTES);
+    SCOPED_ARENA(arena, META_ARENA_BYTES);
     struct meta_record record = {0};
     enum error_code code = schema_unpack(&meta_schema, packed, &arena, &record, error);
     if (code == ERROR_OK) {
@@ -179,7 +178,6 @@ static enum error_code meta_unpack(struct span packed, struct store_meta *out, s
         if (record.configuration.bytes > 0)
             memcpy(out->configuration, record.configuration.data, record.configuration.bytes);
     }
-    arena_done(&arena);
     return code;
 }
 
@@ -187,8 +185,7 @@ enum error_code store_meta_read(struct kv *kv, const struct kv_snapshot *snapsho
                                 struct error *error)
 {
     const struct store_key key = meta_key();
-    struct bytes value;
-    bytes_init(&value, 0);
+    SCOPED_BYTES(value, 0);
     enum error_code code = kv_get(kv, snapshot, store_key_span(&key), &value, error);
     if (code == ERROR_NOT_FOUND) {
         *out = (struct store_meta){0};
@@ -196,7 +193,6 @@ enum error_code store_meta_read(struct kv *kv, const struct kv_snapshot *snapsho
     } else if (code == ERROR_OK) {
         code = meta_unpack(bytes_span(&value), out, error);
     }
-    bytes_done(&value);
     return code;
 }
 
@@ -613,13 +609,11 @@ void store_put_record(struct store *self, const struct store_key *key, const str
 void store_put_changed(struct store *self, const struct store_key *key, const struct schema *schema,
                        const void *record)
 {
-    struct bytes now;
     struct span before;
-    bytes_init(&now, 0);
+    SCOPED_BYTES(now, 0);
     const bool fits = schema_pack_checked(schema, record, RECORD_ARENA_BYTES, &now);
     if (!store_peek(self, key, &before) || !span_equal(before, bytes_span(&now)))
         store_put_packed(self, key, schema, bytes_span(&now), fits);
-    bytes_done(&now);
 }
 
 size_t store_entry_bytes(const struct store *self)

@@ -172,12 +172,8 @@ bool view_unpack(struct view *self, const struct schema *schema, struct span val
 bool view_get_record(struct view *self, const struct store_key *key, const struct schema *schema,
                      struct arena *arena, void *record)
 {
-    struct bytes value;
-    bytes_init(&value, 0);
-    const bool found =
-        view_get(self, key, &value) && view_unpack(self, schema, bytes_span(&value), arena, record);
-    bytes_done(&value);
-    return found;
+    SCOPED_BYTES(value, 0);
+    return view_get(self, key, &value) && view_unpack(self, schema, bytes_span(&value), arena, record);
 }
 
 void view_scan_range(struct view *self, const struct store_key *first, const struct store_key *limit,
@@ -208,8 +204,7 @@ enum error_code view_digest(struct view *self, uint64_t index, uint8_t out[DIGES
         return view_result(self, error);
     }
     const struct store_key key = store_key_u64('d', index);
-    struct bytes value;
-    bytes_init(&value, 0);
+    SCOPED_BYTES(value, 0);
     enum error_code code = view_get(self, &key, &value) ? ERROR_OK : view_result(self, error);
     if (code == ERROR_OK && value.length == 0)
         code =
@@ -219,7 +214,6 @@ enum error_code view_digest(struct view *self, uint64_t index, uint8_t out[DIGES
                          (unsigned long long)index, value.length);
     else if (code == ERROR_OK)
         memcpy(out, value.data, DIGEST_BYTES);
-    bytes_done(&value);
     return code;
 }
 
@@ -395,11 +389,8 @@ bool reader_get(struct reader reader, const struct store_key *key, struct bytes 
 
 bool reader_has(struct reader reader, const struct store_key *key)
 {
-    struct bytes value;
-    bytes_init(&value, 0);
-    const bool has = reader_get(reader, key, &value);
-    bytes_done(&value);
-    return has;
+    SCOPED_BYTES(value, 0);
+    return reader_get(reader, key, &value);
 }
 
 static bool note_found(void *found, struct span key, struct span value)

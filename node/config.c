@@ -576,8 +576,7 @@ static enum error_code take(const struct document *document, struct config *out,
     struct source source = {.document = document};
     struct config config = {0};
     struct raw raw = {0};
-    struct arena arena;
-    arena_init(&arena, 4u * CONFIG_BYTES_MAX);
+    SCOPED_ARENA(arena, 4u * CONFIG_BYTES_MAX);
     bytes_init(&source.faults, 0);
     expand_drills(document->json);
     (void)document_take(document, document->json, &raw_schema, &arena, &raw, &source.faults);
@@ -596,7 +595,6 @@ static enum error_code take(const struct document *document, struct config *out,
     else
         config_done(&config);
     bytes_done(&source.faults);
-    arena_done(&arena);
     return code;
 }
 

@@ -112,14 +112,12 @@ static void derive_name(struct source *source, struct config *out)
 /** The default may be written, too, also where it is as relative as data_dir. */
 static void derive_tls_dir(struct source *source, struct config *out)
 {
-    struct bytes path;
-    bytes_init(&path, 0);
+    SCOPED_BYTES(path, 0);
     bytes_printf(&path, "%s/security", out->data_dir);
     if (!out->tls_dir)
         out->tls_dir = (char *)bytes_take(&path, NULL);
     else if (!span_equal(bytes_span(&path), span_text(out->tls_dir)))
         config_check_path(source, "tls.dir", out->tls_dir, true);
-    bytes_done(&path);
 }
 
 /** Where others reach what listens at `listen`: there, or for every address at this host's name.

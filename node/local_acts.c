@@ -204,11 +204,10 @@ static void retry_store(struct local_acts *self)
 void local_acts_turn(struct local_acts *self)
 {
     struct switch_local acts[LOCAL_ACTS_MAX];
-    struct arena arena;
     const uint64_t version = local_switches_version(self->switches);
     if (version == 0 || self->service->stopping || !self->service->joined)
         return;
-    arena_init(&arena, ACTS_ARENA);
+    SCOPED_ARENA(arena, ACTS_ARENA);
     const uint32_t all = local_switches_copy(self->switches, &arena, acts);
     struct view *view = all > 0 ? state_view(self->service->state) : NULL;
     struct switch_local gone = {0};
@@ -231,7 +230,6 @@ void local_acts_turn(struct local_acts *self)
     }
     if (gone.act_id != NULL && leader_is_ready(self->service))
         let_go(self, &gone);
-    arena_done(&arena);
 }
 
 struct local_acts *local_acts_open(struct service *service, struct local_switches *switches)

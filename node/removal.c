@@ -33,17 +33,15 @@ static bool was_sent_away(const struct removal *self, struct service *service)
 {
     struct member_change change;
     struct error error = {0};
-    struct arena arena;
     if (!service->state || service->now.state_lost)
         return false;
-    arena_init(&arena, CHANGE_ARENA);
+    SCOPED_ARENA(arena, CHANGE_ARENA);
     struct view *view = state_view(service->state);
     const bool sent = view_member_change(view, 0, &arena, &change, &error) == ERROR_OK &&
                       change.index > self->start_index && change.node_id == service->now.node_id &&
                       (change.kind == MEMBER_CHANGE_REMOVE || change.kind == MEMBER_CHANGE_REPLACE) &&
                       change.principal && strcmp(change.principal, SYSTEM_PRINCIPAL) != 0;
     state_view_close(service->state, view);
-    arena_done(&arena);
     return sent;
 }
 

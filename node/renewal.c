@@ -211,13 +211,11 @@ static struct span hand_over_keys(const struct node *node, struct arena *arena)
 static struct authority *make_successor(const struct node *node)
 {
     struct authority *fresh = authority_successor(identity_authority(node->identity));
-    struct arena arena;
-    arena_init(&arena, RECORD_ARENA);
+    SCOPED_ARENA(arena, RECORD_ARENA);
     struct view *view = state_view(node->service.state);
     sealing_hand_over_to_file(identity_authority(node->identity),
                               sealed_read_older_keys(view_reader(view), &arena), fresh);
     state_view_close(node->service.state, view);
-    arena_done(&arena);
     return fresh;
 }
 
@@ -248,15 +246,13 @@ static void commit_pin(struct operation *operation)
     const struct renewal *self = operation->own;
     uint8_t pin[DIGEST_BYTES];
     CHECK(hex_decode(self->pin + strlen("sha256:"), pin, sizeof pin), "%s is no pin", self->pin);
-    struct arena arena;
-    arena_init(&arena, RECORD_ARENA);
+    SCOPED_ARENA(arena, RECORD_ARENA);
     const struct authority_renew body = {span_of(pin, sizeof pin), write_reason(operation, &arena),
                                          hand_over_keys(operation_room(operation), &arena)};
     const struct command_origin origin = operation_origin(operation);
     operation_hold(operation);
     change_as_leader(operation->service, OWN_COMMAND(authority_renew_command, body), &origin, on_committed,
                      operation);
-    arena_done(&arena);
 }
 
 static void note_obstacle(struct renewal *self, const struct asked *asked, const json_t *json)
@@ -284,8 +280,7 @@ static bool is_new(struct operation *operation)
     struct service *service = operation->service;
     struct audit_record record;
     struct error error = {0};
-    struct arena arena;
-    arena_init(&arena, RECORD_ARENA);
+    SCOPED_ARENA(arena, RECORD_ARENA);
     struct view *view = state_view(service->state);
     const bool done = view_audit_of_request(view, operation->principal, operation->request_id, &arena,
                                             &record, &error) == ERROR_OK &&
@@ -296,7 +291,6 @@ static bool is_new(struct operation *operation)
         operation_answer(operation, 200,
                          json_pack("{s:s+, s:[], s:b}", "pin", "sha256:", record.resource, "without",
                                    "keeps_older_keys", keeps_older_keys(service)));
-    arena_done(&arena);
     return !done;
 }
 
@@ -374,8 +368,7 @@ static void check_hosts_work(struct worker_job *job)
 static void refuse_for_hosts(const struct host_check *self)
 {
     const size_t count = json_array_size(self->answering);
-    struct bytes names;
-    bytes_init(&names, 0);
+    SCOPED_BYTES(names, 0);
     for (size_t i = 0; i < count && i < HOSTS_NAMED; i++)
         bytes_printf(&names, "%s%.64s", i > 0 ? ", " : "",
                      json_string_value(json_array_get(self->answering, i)));
@@ -389,7 +382,6 @@ static void refuse_for_hosts(const struct host_check *self)
             ? "the leader lacks the authority that hosts trust. Bring back a node that has it"
             : "a host must first have the last renewal's authority. Agents get it within ten minutes; with "
               "ca_file, put the new authority.pem there");
-    bytes_done(&names);
 }
 
 static void judge_hosts(struct host_check *self)

@@ -36,8 +36,7 @@ struct renewal_picture renewal_take_picture(const struct node *node)
     struct renewal_picture self = {.named = "sha256:",
                                    .tls_dir = node->service.config->tls_dir,
                                    .wall_ms = clock_wall_ms(&node->service.clock)};
-    struct arena arena;
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     struct view *view = state_view(node->service.state);
     const struct reader reader = view_reader(view);
     const struct span older_keys = sealed_read_older_keys(reader, &arena);
@@ -49,7 +48,6 @@ struct renewal_picture renewal_take_picture(const struct node *node)
         (self.lacks_named || (older_keys.bytes > 0 && !opens_keys)) && may_have_secrets(reader);
     self.has_hosts = host_any(reader);
     state_view_close(node->service.state, view);
-    arena_done(&arena);
     return self;
 }
 
@@ -78,15 +76,13 @@ static bool host_visit(void *context, struct span key, struct span value)
 {
     const struct search *self = context;
     struct host host;
-    struct arena arena;
     if (!host_key_is(key))
         return true;
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     const bool is_read = reader_unpack(self->reader, &host_schema, value, &arena, &host);
     if (is_read && is_lagging(self, &host))
         json_array_append_new(host.silent_ms != 0 ? self->silent : self->answering,
                               json_string(host.host_id));
-    arena_done(&arena);
     return is_read;
 }
 

@@ -49,15 +49,13 @@ static void on_answer(void *context, uint32_t place, const struct canvass_answer
     struct second_opinion *self = context;
     struct active_switches read = {0};
     struct error error = {0};
-    struct arena arena;
     if (self->service->current_peer.node_id == self->asked[place])
         self->service->current_peer.until_ms = 0;
     if (!answer->is_ok || answer->json == NULL)
         return;
-    arena_init(&arena, ACTIVE_SWITCHES_BYTES_MAX);
+    SCOPED_ARENA(arena, ACTIVE_SWITCHES_BYTES_MAX);
     if (schema_from_json(&active_switches_schema, answer->json, &arena, &read, &error) == ERROR_OK)
         take_answer(self, self->asked[place], &read);
-    arena_done(&arena);
 }
 
 static void ask_members(struct second_opinion *self)

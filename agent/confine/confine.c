@@ -213,10 +213,9 @@ bool confine_is_outdated(pid_t keeper, const char *folder, const char *sha256)
 {
     bool confines = is_listed(folder, sha256);
     char path[64];
-    struct bytes text, theirs, ours;
-    bytes_init(&text, 0);
-    bytes_init(&theirs, 0);
-    bytes_init(&ours, 0);
+    SCOPED_BYTES(text, 0);
+    SCOPED_BYTES(theirs, 0);
+    SCOPED_BYTES(ours, 0);
     snprintf(path, sizeof path, "/proc/%d/environ", (int)keeper);
     (void)!file_read_up_to(path, ENVIRONMENT_BYTES_MAX, &text, NULL);
     bytes_append(&text, "", 1);
@@ -227,12 +226,7 @@ bool confine_is_outdated(pid_t keeper, const char *folder, const char *sha256)
     }
     for (char **variable = environ; *variable; variable++)
         append_setting(&ours, *variable);
-    const bool is_outdated =
-        confines && theirs.length > 0 && !span_equal(bytes_span(&theirs), bytes_span(&ours));
-    bytes_done(&text);
-    bytes_done(&theirs);
-    bytes_done(&ours);
-    return is_outdated;
+    return confines && theirs.length > 0 && !span_equal(bytes_span(&theirs), bytes_span(&ours));
 }
 
 /* --- the rules --- */

@@ -78,11 +78,10 @@ static bool is_watched(const char *parent)
 
 void late_folder_record(const struct landlock *rules)
 {
-    struct bytes record, parents;
+    SCOPED_BYTES(record, 0);
     struct listing listing = {.record = &record};
     struct error unlisted = {0};
-    bytes_init(&record, 0);
-    bytes_init(&parents, 0);
+    SCOPED_BYTES(parents, 0);
     for (const struct hidden_path *hidden = rules->hidden; hidden; hidden = hidden->next)
         for (const char *slash = strchr(hidden->path, '/'); slash; slash = strchr(slash + 1, '/')) {
             snprintf(listing.parent, sizeof listing.parent, "%.*s", (int)(slash + 1 - hidden->path),
@@ -93,8 +92,6 @@ void late_folder_record(const struct landlock *rules)
         }
     (void)!(file_write(KEEPER_FOLDERS_FD, record.data, record.length) &&
             file_write(KEEPER_FOLDERS_FD, parents.data, parents.length));
-    bytes_done(&record);
-    bytes_done(&parents);
 }
 
 /* --- later --- */
@@ -126,11 +123,10 @@ static void compare_folder(void *context, const char *name)
 void late_folder_find(pid_t keeper, char out[KEEPER_REASON_BYTES])
 {
     char path[64];
-    struct bytes record;
+    SCOPED_BYTES(record, 0);
     struct listing listing = {.record = &record, .found = out};
     struct error unlisted = {0};
     out[0] = '\0';
-    bytes_init(&record, 0);
     snprintf(path, sizeof path, "/proc/%d/fd/%d", (int)keeper, KEEPER_FOLDERS_FD);
     (void)!file_read_up_to(path, RECORD_BYTES_MAX, &record, NULL);
     const size_t length = record.length;
@@ -143,7 +139,6 @@ void late_folder_find(pid_t keeper, char out[KEEPER_REASON_BYTES])
                          listing.shown);
         (void)!disk_list(listing.parent, compare_folder, &listing, &unlisted);
     }
-    bytes_done(&record);
     utf8_mend(out);
     text_disarm(out);
 }

@@ -61,15 +61,11 @@ int secrets_hide_token(const char *config)
 {
     struct edge_settings settings;
     struct error error = {0}, invalid = {0}; /* the agent reports a fault in its settings */
-    struct arena arena;
-    struct bytes text;
-    arena_init(&arena, SETTINGS_MEMORY);
-    bytes_init(&text, 0);
+    SCOPED_ARENA(arena, SETTINGS_MEMORY);
+    SCOPED_BYTES(text, 0);
     if (edge_settings_load(config, &arena, &settings, &invalid) == ERROR_OK &&
         (settings.confine || !settings.has_confine) && settings.token_file &&
         move_token(settings.token_file, &text, &error) != ERROR_OK)
         fprintf(stderr, "edged: the token can't be moved out of /etc: %s\n", error.message);
-    bytes_done(&text);
-    arena_done(&arena);
     return error.code == ERROR_OK ? EXIT_CLEAN : EXIT_ENVIRONMENT;
 }

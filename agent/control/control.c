@@ -231,10 +231,8 @@ static bool begin_archive(struct serve_request *request)
 static enum error_code read_manifest(const char *file, struct offer *out, struct error *error)
 {
     struct artifact artifact;
-    struct arena arena;
-    struct bytes text;
-    arena_init(&arena, ARTIFACT_MEMORY);
-    bytes_init(&text, ARTIFACT_FILE_BYTES_MAX);
+    SCOPED_ARENA(arena, ARTIFACT_MEMORY);
+    SCOPED_BYTES(text, ARTIFACT_FILE_BYTES_MAX);
     enum error_code code = tarball_read(file, ARTIFACT_FILE, &text, error);
     if (code == ERROR_OK)
         code = artifact_parse(bytes_span(&text), &arena, &artifact, error);
@@ -242,8 +240,6 @@ static enum error_code read_manifest(const char *file, struct offer *out, struct
         memcpy(out->name, artifact.name, strlen(artifact.name) + 1);
         memcpy(out->release.version, artifact.version, strlen(artifact.version) + 1);
     }
-    bytes_done(&text);
-    arena_done(&arena);
     return code;
 }
 

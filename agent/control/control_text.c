@@ -230,16 +230,14 @@ static void look_at_links(struct files *self)
 {
     char *found = realpath(self->current, NULL), *wanted = realpath(self->version, NULL);
     struct artifact artifact = {0};
-    struct arena arena;
     struct error error = {0};
     if (!found || !wanted || strcmp(found, wanted) != 0)
         add_link_difference(self, self->current, found ? "changed" : "missing");
     free(found);
     free(wanted);
-    arena_init(&arena, ARTIFACT_MEMORY);
+    SCOPED_ARENA(arena, ARTIFACT_MEMORY);
     if (!self->manifest_changed && artifact_read(self->version, &arena, &artifact, &error) == ERROR_OK)
         links_look(self->folder, &artifact, add_link_difference, self);
-    arena_done(&arena);
 }
 
 static enum error_code look_at_files(struct files *self, const struct unit_report *report,

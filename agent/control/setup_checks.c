@@ -120,8 +120,7 @@ static void read_hooks(void *context, const char *name)
     char folder[PATH_TEXT_BYTES];
     struct artifact artifact;
     struct error not_installed = {0};
-    struct arena arena;
-    arena_init(&arena, ARTIFACT_MEMORY);
+    SCOPED_ARENA(arena, ARTIFACT_MEMORY);
     (void)text_print(folder, sizeof folder, "%s/%s/current", self->artifacts, name);
     if (artifact_read(folder, &arena, &artifact, &not_installed) == ERROR_OK) {
         add_named_units(self, artifact.apply, artifact.apply_count);
@@ -129,7 +128,6 @@ static void read_hooks(void *context, const char *name)
         self->has_work_to_finish |=
             artifact.drain_count > 0 || (artifact.worker.command_count > 0 && !artifact.is_external);
     }
-    arena_done(&arena);
 }
 
 /* The innermost service in this process's control group. @return false: systemd hasn't started the agent */
@@ -231,8 +229,7 @@ static void judge_unit(struct survey *self, uint32_t place, const char *paragrap
 
 static void judge_units(struct survey *self)
 {
-    struct bytes answer;
-    bytes_init(&answer, ANSWER_BYTES_MAX);
+    SCOPED_BYTES(answer, ANSWER_BYTES_MAX);
     char *paragraph = ask_systemd(self, &answer) ? (char *)answer.data : NULL;
     if (paragraph == NULL && self->named_count > 1)
         self->found(self->context, "shutdown",
@@ -246,7 +243,6 @@ static void judge_units(struct survey *self)
         judge_unit(self, place, paragraph);
         paragraph = end != NULL ? end + 2 : NULL;
     }
-    bytes_done(&answer);
 }
 
 void setup_check_shutdown(const struct edge_settings *settings, setup_finding_fn *found, void *context)

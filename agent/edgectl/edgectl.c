@@ -243,14 +243,13 @@ static enum exit run_activate(const struct edgectl *self)
 {
     char path[PATH_TEXT_BYTES];
     struct error error = {0};
-    struct bytes signature;
     json_t *asked;
     FILE *file = fopen(self->words[1], "re");
     if (!file) {
         fprintf(stderr, "edgectl: %.200s: %s\n", self->words[1], strerror(errno));
         return EXIT_FAILED;
     }
-    bytes_init(&signature, 0);
+    SCOPED_BYTES(signature, 0);
     snprintf(path, sizeof path, "%s.sig", self->words[1]);
     (void)!file_read(path, &signature, &error);
     bytes_append(&signature, "", 1);
@@ -259,7 +258,6 @@ static enum exit run_activate(const struct edgectl *self)
     enum exit exit = edgectl_ask_question(
         self, &(struct edgectl_question){.path = "/v1/archive", .file = file, .signature = text}, &asked);
     fclose(file);
-    bytes_done(&signature);
     if (exit != EXIT_DONE)
         return exit;
     exit = wait_for_end(self, asked);

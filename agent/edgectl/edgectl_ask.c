@@ -68,10 +68,9 @@ void edgectl_print_refusal(const struct edgectl *self, const char *why)
 enum exit edgectl_ask_question(const struct edgectl *self, const struct edgectl_question *question,
                                json_t **out)
 {
-    struct bytes text;
     struct error error = {0};
     json_t *answer = NULL;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     const long status = perform(self, question, &text);
     enum exit exit = status == 0 ? EXIT_SILENT : EXIT_DONE;
     if (exit == EXIT_DONE && (json_parse(bytes_span(&text), &answer, &error) != ERROR_OK || status >= 300)) {
@@ -82,7 +81,6 @@ enum exit edgectl_ask_question(const struct edgectl *self, const struct edgectl_
     }
     if (exit == EXIT_DONE)
         *out = answer;
-    bytes_done(&text);
     return exit;
 }
 

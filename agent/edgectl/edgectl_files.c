@@ -115,8 +115,7 @@ static bool may_run(const json_t *artifact)
 
 static void become(const json_t *artifact, char **program)
 {
-    struct bytes path;
-    bytes_init(&path, 0);
+    SCOPED_BYTES(path, 0);
     if (program[0][0] != '/')
         bytes_printf(&path, "%s/", edgectl_text(artifact, "folder"));
     bytes_append(&path, program[0], strlen(program[0]) + 1);
@@ -130,7 +129,6 @@ static void become(const json_t *artifact, char **program)
             errno == ENOENT   ? "; name a program by its path within the artifact, such as bin/tool"
             : errno == EACCES ? "; is it executable, and may you read the agent's folder?"
                               : "");
-    bytes_done(&path);
 }
 
 enum exit edgectl_run(const struct edgectl *self)

@@ -387,10 +387,9 @@ static void recall(struct edge_flags *self)
     struct error error = {0};
     struct flags_news stored = {0};
     struct stat status;
-    struct bytes text;
     if (stat(self->path, &status) != 0)
         return;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     reserve_space(self->path, (size_t)status.st_size);
     if (file_read_up_to(self->path, 4 * FLAG_FILE_BYTES_MAX, &text, &error) == ERROR_OK)
         stored.file = flags_file_parse(bytes_span(&text), &error);
@@ -404,7 +403,6 @@ static void recall(struct edge_flags *self)
         note_unread(self, self->state.host.staged);
         edge_flags_turn(self); /* nobody gets what has run out meanwhile */
     }
-    bytes_done(&text);
 }
 
 void edge_flags_share(struct edge_flags *self)

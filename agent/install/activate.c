@@ -84,13 +84,11 @@ struct version_traits activate_read_traits(const struct unit *self, const char *
 {
     struct artifact artifact = {0};
     struct error error = {0};
-    struct arena arena;
-    arena_init(&arena, ARTIFACT_MEMORY);
+    SCOPED_ARENA(arena, ARTIFACT_MEMORY);
     const bool is_readable = artifact_read(folder, &arena, &artifact, &error) == ERROR_OK &&
                              artifact_fill_ports(&artifact, &arena, &error) == ERROR_OK;
     struct version_traits traits = activate_traits(self, &artifact);
     traits.is_readable = is_readable;
-    arena_done(&arena);
     return traits;
 }
 
@@ -151,14 +149,12 @@ static void renew_links(struct unit *self, const struct release *now)
                                                               : &journal->next;
         char version[PATH_TEXT_BYTES];
         struct artifact before = {0};
-        struct arena arena;
         if (!other->version[0] || strcmp(other->sha256, now->sha256) == 0)
             continue;
-        arena_init(&arena, ARTIFACT_MEMORY);
+        SCOPED_ARENA(arena, ARTIFACT_MEMORY);
         path_join(version, self->versions, other->sha256);
         if (artifact_read(version, &arena, &before, &error) == ERROR_OK)
             links_remove(self->folder, &before, &self->artifact);
-        arena_done(&arena);
     }
     error = (struct error){0};
     if (links_make(self->owner.settings, self->folder, &self->artifact, &error) != ERROR_OK)

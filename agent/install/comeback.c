@@ -27,27 +27,23 @@ static const struct schema schema = SCHEMA("comeback", struct comeback, fields);
 static void store(const struct unit *self)
 {
     char path[PATH_TEXT_BYTES];
-    struct bytes packed;
     path_join(path, self->keepers->worker, "comeback");
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     schema_pack(&schema, &self->comeback, &packed);
     /* Losing the file only affects a baseline. */
     (void)!disk_small_write(path, bytes_span(&packed), &(struct error){0});
-    bytes_done(&packed);
 }
 
 static void recall(struct unit *self, uint64_t started_ms)
 {
     char path[PATH_TEXT_BYTES];
     struct comeback stored = {0};
-    struct bytes packed;
     path_join(path, self->keepers->worker, "comeback");
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     const bool is_its_own =
         disk_small_read(path, &packed, &(struct error){0}) == ERROR_OK &&
         schema_unpack(&schema, bytes_span(&packed), &self->arena, &stored, NULL) == ERROR_OK &&
         stored.started_ms == started_ms;
-    bytes_done(&packed);
     stored.counts.over = true;
     self->comeback = is_its_own ? stored : (struct comeback){.started_ms = started_ms};
 }

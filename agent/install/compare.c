@@ -113,20 +113,18 @@ void compare_sides(struct unit *self, struct unit_event *result)
     const struct release *release = self->action.release;
     struct compare_baseline *baseline = &self->baseline;
     struct keepers *old = &self->sides[!self->action.is_second];
-    struct bytes after;
     compare_forget(self);
     if (self->artifact.compare_count == 0)
         return;
     baseline->from = *self->action.other;
     baseline->seconds = self->core.loaded.hooks_ms / 1000;
-    bytes_init(&after, 0);
+    SCOPED_BYTES(after, 0);
     if (run_command(self, old, release, unit_may_continue, &baseline->runs[0]) &&
         run_command(self, self->keepers, release, unit_may_continue, &after) && wait_apart(self) &&
         run_command(self, old, release, unit_may_continue, &baseline->runs[1]))
         baseline->beside = result->comparison = make_diff(self, &after);
     else
         (void)error_set(&result->error, ERROR_CLOSED, "the comparison was cancelled");
-    bytes_done(&after);
 }
 
 /** An order comes first, and so does whatever may make the agent revert: a sick worker, or lost contact. */

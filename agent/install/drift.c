@@ -127,14 +127,13 @@ static void look(struct unit *self)
     const struct journal *journal = &self->core.journal;
     char version[PATH_TEXT_BYTES], seal[PATH_TEXT_BYTES];
     struct error error = {0};
-    struct bytes changed;
     if (!journal->now.version[0] || clock_utc_ms() < journal->unlocked_ms)
         return;
     self->drift_at_ms = clock_monotonic_ms() + self->owner.settings->limits.verify_seconds * 1000;
     activate_relink(self);
     path_join(version, self->versions, journal->now.sha256);
     path_join(seal, self->seals, journal->now.sha256);
-    bytes_init(&changed, 0); /* limits.files bounds it */
+    SCOPED_BYTES(changed, 0); /* limits.files bounds it */
     if (seal_check(version, seal, &changed, &error) == ERROR_OK && changed.length > 0) {
         uint32_t count = 0;
         bytes_append(&changed, "", 1);
@@ -147,7 +146,6 @@ static void look(struct unit *self)
     } else if (error.code != ERROR_OK && error.code != ERROR_NOT_FOUND) {
         log_warn("drift", "files can't be compared", "artifact=%s why=\"%s\"", self->name, error.message);
     }
-    bytes_done(&changed);
 }
 
 void drift_look(struct unit *self)

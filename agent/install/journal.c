@@ -140,13 +140,10 @@ void journal_pack(const struct journal *self, struct bytes *out)
 
 enum error_code journal_write(const char *path, const struct journal *self, struct error *error)
 {
-    struct bytes packed;
-    bytes_init(&packed, DISK_SMALL_BYTES_MAX);
+    SCOPED_BYTES(packed, DISK_SMALL_BYTES_MAX);
     journal_pack(self, &packed);
     CHECK(!packed.overflow, "a journal is made to fit");
-    const enum error_code code = disk_small_write(path, bytes_span(&packed), error);
-    bytes_done(&packed);
-    return code;
+    return disk_small_write(path, bytes_span(&packed), error);
 }
 
 static void take(const struct journal_record *record, struct journal *out)
@@ -184,23 +181,19 @@ static void take(const struct journal_record *record, struct journal *out)
 enum error_code journal_unpack(struct span packed, struct journal *out, struct error *error)
 {
     struct journal_record record = {0};
-    struct arena arena;
-    arena_init(&arena, MEMORY);
+    SCOPED_ARENA(arena, MEMORY);
     const enum error_code code = schema_unpack(&journal_schema, packed, &arena, &record, error);
     if (code == ERROR_OK)
         take(&record, out);
-    arena_done(&arena);
     return code;
 }
 
 enum error_code journal_read(const char *path, struct journal *out, struct error *error)
 {
-    struct bytes packed;
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     enum error_code code = disk_small_read(path, &packed, error);
     if (code == ERROR_OK)
         code = journal_unpack(bytes_span(&packed), out, error);
-    bytes_done(&packed);
     return code;
 }
 

@@ -49,14 +49,11 @@ static char *read_stopped(const char *folder)
 {
     char path[PATH_TEXT_BYTES];
     struct error error = {0};
-    struct bytes content;
-    bytes_init(&content, 0);
+    SCOPED_BYTES(content, 0);
     path_join(path, folder, STOPPED_FILE);
-    char *record = file_read(path, &content, &error) == ERROR_OK && content.length > 0
-                       ? strndup((const char *)content.data, content.length)
-                       : NULL;
-    bytes_done(&content);
-    return record;
+    return file_read(path, &content, &error) == ERROR_OK && content.length > 0
+               ? strndup((const char *)content.data, content.length)
+               : NULL;
 }
 
 /** @return NULL: the stop is no way back, or the failure's `detail` has the lines already */

@@ -38,10 +38,8 @@ static bool read_record(const char *folder, struct one_off_report *out, char run
     char path[PATH_TEXT_BYTES];
     struct error error = {0};
     struct record record;
-    struct bytes packed;
-    struct arena arena;
-    bytes_init(&packed, 0);
-    arena_init(&arena, ARTIFACT_MEMORY);
+    SCOPED_BYTES(packed, 0);
+    SCOPED_ARENA(arena, ARTIFACT_MEMORY);
     path_join(path, folder, RECORD_FILE);
     const bool is_read =
         disk_small_read(path, &packed, &error) == ERROR_OK &&
@@ -52,8 +50,6 @@ static bool read_record(const char *folder, struct one_off_report *out, char run
         (void)text_print(out->sha256, sizeof out->sha256, "%s", record.sha256);
         keeper_make_run(run, folder, KEEPER_ONE_OFF, record.is_second);
     }
-    arena_done(&arena);
-    bytes_done(&packed);
     return is_read;
 }
 
@@ -62,7 +58,6 @@ static enum error_code write_record(struct unit *self, struct error *error)
     const struct one_off_report *own = &self->core.report.one_off;
     const struct record record = {own->id, own->sha256, self->core.journal.is_second};
     char path[PATH_TEXT_BYTES];
-    struct bytes packed;
     for (size_t side = 0; side < ARTIFACT_SIDES; side++) {
         keeper_make_run(path, self->folder, KEEPER_ONE_OFF, side > 0);
         if (keeper_pid(path) != 0)
@@ -71,12 +66,11 @@ static enum error_code write_record(struct unit *self, struct error *error)
             return error->code;
     }
     keeper_make_run(self->one_off.run, self->folder, KEEPER_ONE_OFF, record.is_second);
-    bytes_init(&packed, DISK_SMALL_BYTES_MAX);
+    SCOPED_BYTES(packed, DISK_SMALL_BYTES_MAX);
     schema_pack(&record_schema, &record, &packed);
     path_join(path, self->folder, RECORD_FILE);
     const bool is_written = disk_small_write(path, bytes_span(&packed), error) == ERROR_OK &&
                             disk_folder_make(self->one_off.run, error) == ERROR_OK;
-    bytes_done(&packed);
     path_join(path, self->one_off.run, SHOWN_FILE);
     return is_written ? file_make(path, span_text(""), 0640, true, error) : error->code;
 }
@@ -88,13 +82,11 @@ static enum error_code check_command(const struct unit *self, const struct one_o
 {
     char version[PATH_TEXT_BYTES];
     struct artifact artifact;
-    struct arena arena;
-    arena_init(&arena, ARTIFACT_MEMORY);
+    SCOPED_ARENA(arena, ARTIFACT_MEMORY);
     path_join(version, self->versions, self->core.report.one_off.sha256);
     const bool is_there =
         artifact_read(version, &arena, &artifact, error) == ERROR_OK &&
         artifact_commands_find(&artifact, wish->command, wish->argument_count > 0, error) != NULL;
-    arena_done(&arena);
     return is_there ? ERROR_OK : error->code;
 }
 

@@ -117,14 +117,11 @@ static bool is_as_unpacked(const struct unit *self, const struct release *releas
 {
     char ahead[PATH_TEXT_BYTES], seal[PATH_TEXT_BYTES];
     struct error ignored = {0};
-    struct bytes changed;
     make_path(self->versions, release, AHEAD, ahead);
     make_path(self->seals, release, "", seal);
-    bytes_init(&changed, 0);
-    const bool is_same =
-        disk_exists(ahead) && seal_check(ahead, seal, &changed, &ignored) == ERROR_OK && changed.length == 0;
-    bytes_done(&changed);
-    return is_same;
+    SCOPED_BYTES(changed, 0);
+    return disk_exists(ahead) && seal_check(ahead, seal, &changed, &ignored) == ERROR_OK &&
+           changed.length == 0;
 }
 
 void prefetch_adopt(const struct unit *self, const struct release *release)

@@ -54,8 +54,7 @@ static enum error_code check_manifest(struct unit *self, const char *folder, con
                                       bool is_known, struct error *error)
 {
     struct artifact artifact;
-    struct arena arena;
-    arena_init(&arena, ARTIFACT_MEMORY);
+    SCOPED_ARENA(arena, ARTIFACT_MEMORY);
     enum error_code code = tarball_manifest(folder, &arena, &artifact, error);
     if (code == ERROR_OK &&
         (strcmp(artifact.name, self->name) != 0 || strcmp(artifact.version, release->version) != 0))
@@ -66,7 +65,6 @@ static enum error_code check_manifest(struct unit *self, const char *folder, con
                          artifact.name, artifact.version, self->name, release->version);
     if (code == ERROR_OK)
         code = keeper_fill_manifest(self->folder, self->keepers->worker, &artifact, &arena, error);
-    arena_done(&arena);
     return code;
 }
 
@@ -297,9 +295,8 @@ static enum error_code check(struct unit *self, const struct release *release, s
 {
     char version[PATH_TEXT_BYTES];
     struct artifact artifact = {0};
-    struct arena arena;
     path_join(version, self->versions, release->sha256);
-    arena_init(&arena, ARTIFACT_MEMORY);
+    SCOPED_ARENA(arena, ARTIFACT_MEMORY);
     enum error_code code = tarball_manifest(version, &arena, &artifact, error);
     bool has_command = artifact.check_count > 0;
     if (code == ERROR_OK && (artifact.is_agent || launched_owns(self->name)))
@@ -312,7 +309,6 @@ static enum error_code check(struct unit *self, const struct release *release, s
         code = links_check(self->owner.settings, self->folder, version, &artifact, error);
     if (code == ERROR_OK && !self->core.journal.now.version[0] && !self->core.journal.kept[0].version[0])
         code = retired_environment_mark(self->folder, error); /* its first version */
-    arena_done(&arena);
     if (code != ERROR_OK || !has_command || self->action.skips_command)
         return code;
     report_progress(self, UNIT_CHECKING);

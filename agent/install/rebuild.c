@@ -26,14 +26,12 @@ static void name_release(const struct unit *self, const char *sha256, struct rel
     char version[PATH_TEXT_BYTES];
     struct artifact artifact;
     struct error error = {0};
-    struct arena arena;
     path_join(version, self->versions, sha256);
-    arena_init(&arena, ARTIFACT_MEMORY);
+    SCOPED_ARENA(arena, ARTIFACT_MEMORY);
     const bool read = artifact_read(version, &arena, &artifact, &error) == ERROR_OK;
     snprintf(out->version, sizeof out->version, "%.*s",
              read ? (int)ARTIFACT_VERSION_BYTES_MAX : UNNAMED_BYTES, read ? artifact.version : sha256);
     snprintf(out->sha256, sizeof out->sha256, "%s", sha256);
-    arena_done(&arena);
 }
 
 static void note_version(void *context, const char *name)

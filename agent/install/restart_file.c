@@ -37,12 +37,10 @@ void restart_file_write(struct unit *self, struct unit_event *result)
                                   .worker_ms = record->worker_ms,
                                   .detail = record->detail};
     char path[PATH_TEXT_BYTES];
-    struct bytes packed;
     path_join(path, self->folder, FILE_NAME);
-    bytes_init(&packed, DISK_SMALL_BYTES_MAX);
+    SCOPED_BYTES(packed, DISK_SMALL_BYTES_MAX);
     schema_pack(&stored_schema, &stored, &packed);
     result->error.code = disk_small_write(path, bytes_span(&packed), &result->error);
-    bytes_done(&packed);
 }
 
 #define COPY(place, text) ((void)snprintf(place, sizeof(place), "%s", (text) ? (text) : ""))
@@ -53,13 +51,11 @@ void restart_file_read(struct unit *self)
     char path[PATH_TEXT_BYTES];
     struct stored stored = {0};
     struct error error = {0};
-    struct bytes packed;
-    struct arena arena;
     path_join(path, self->folder, FILE_NAME);
     if (!disk_exists(path))
         return;
-    bytes_init(&packed, 0);
-    arena_init(&arena, MEMORY);
+    SCOPED_BYTES(packed, 0);
+    SCOPED_ARENA(arena, MEMORY);
     if (disk_small_read(path, &packed, &error) == ERROR_OK &&
         schema_unpack(&stored_schema, bytes_span(&packed), &arena, &stored, &error) == ERROR_OK) {
         *record = (struct restart_record){.order.healthy_seconds = stored.healthy_seconds,
@@ -72,6 +68,4 @@ void restart_file_read(struct unit *self)
         log_error("unit", "the last restart is forgotten", "artifact=%s why=\"%s\"", self->name,
                   error.message);
     }
-    arena_done(&arena);
-    bytes_done(&packed);
 }

@@ -13,15 +13,13 @@ void revision_recall(struct unit *self)
     struct revisions *state = &self->core.revisions;
     struct revision revision;
     struct error error = {0};
-    struct arena arena;
-    arena_init(&arena, REVISION_MEMORY);
+    SCOPED_ARENA(arena, REVISION_MEMORY);
     if (revision_files_read_state(self->folder, state, &error) != ERROR_OK ||
         revision_files_read(self->folder, state->current, &arena, &revision, &error) != ERROR_OK) {
         log_error("unit", "its settings can't be read, so a node must give them again",
                   "artifact=%s why=\"%s\"", self->name, error.message);
         state->current[0] = '\0';
     }
-    arena_done(&arena);
 }
 
 void revision_keep_given(struct unit *self, const struct revision *revision)
@@ -91,8 +89,7 @@ void revision_write(struct unit *self, struct unit_event *result)
     const char *coming = state->is_pending ? state->next : state->current,
                *leaving = self->core.report.revision;
     struct revision given;
-    struct arena arena;
-    arena_init(&arena, REVISION_MEMORY);
+    SCOPED_ARENA(arena, REVISION_MEMORY);
     pthread_mutex_lock(&self->lock);
     const bool has_it =
         self->given.length > 0 &&
@@ -104,7 +101,6 @@ void revision_write(struct unit *self, struct unit_event *result)
         (void)error_set(&result->error, ERROR_INVALID, "%s", fault);
     else if (!has_it || check_names(self->owner.settings, &given, &result->error) == ERROR_OK)
         result->error.code = write_with_room(self, has_it ? &given : NULL, &result->error);
-    arena_done(&arena);
     if (result->error.code != ERROR_OK)
         (void)!revision_files_read_state(self->folder, &result->revisions, &(struct error){0});
     else if (self->core.state == STATE_TAKING_SETTINGS && leaving[0] &&

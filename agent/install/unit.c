@@ -200,14 +200,12 @@ static bool is_needed_by(const struct unit *self, const char *name)
     char folder[PATH_TEXT_BYTES];
     struct artifact other = {0};
     struct error error = {0};
-    struct arena arena;
     bool is_needed = false;
-    arena_init(&arena, ARTIFACT_MEMORY);
+    SCOPED_ARENA(arena, ARTIFACT_MEMORY);
     (void)text_print(folder, sizeof folder, "%s/artifacts/%s/current", self->owner.settings->state_dir, name);
     if (artifact_read(folder, &arena, &other, &error) == ERROR_OK)
         for (size_t i = 0; i < other.worker.start_after_count; i++)
             is_needed |= strcmp(other.worker.start_after[i], self->name) == 0;
-    arena_done(&arena);
     return is_needed;
 }
 

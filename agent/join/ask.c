@@ -43,7 +43,7 @@ static enum error_code ask_node(const struct join_question *question, const char
 {
     char url[2048], fault[CURL_ERROR_SIZE] = "";
     struct pinned pinned = {.pin = question->invitation->pin, .path = "", .only_reads = true};
-    struct bytes answer;
+    SCOPED_BYTES(answer, ANSWER_BYTES);
     long status = 0;
     struct http_call call = {.url = url,
                              .body = span_text(body),
@@ -54,7 +54,6 @@ static enum error_code ask_node(const struct join_question *question, const char
                              .fault = fault,
                              .answer = &answer};
     snprintf(url, sizeof url, "%s/v1/invitations/join", node);
-    bytes_init(&answer, ANSWER_BYTES);
     http_call_header(&call.headers, "Content-Type: application/json");
     if (pinned.pin != NULL && call.ca_file == NULL)
         pinned_set_trust(&pinned, &call);
@@ -71,7 +70,6 @@ static enum error_code ask_node(const struct join_question *question, const char
         (void)error_set(error, ERROR_UNAVAILABLE, "%s", fault[0] ? fault : curl_easy_strerror(result));
     curl_easy_cleanup(pinned.curl);
     curl_slist_free_all(call.headers);
-    bytes_done(&answer);
     return error->code;
 }
 

@@ -165,10 +165,9 @@ static int run_join(struct arguments *self, struct arena *arena)
 int join_main(int argc, char **argv)
 {
     struct arguments arguments = {.wish = {.config = SETTINGS, .start = set_up_has_systemd()}};
-    struct arena arena;
     if (curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
         return EXIT_ENVIRONMENT;
-    arena_init(&arena, MEMORY_BYTES);
+    SCOPED_ARENA(arena, MEMORY_BYTES);
     const char *wrong = read_arguments(argc, argv, &arena, &arguments);
     int code = wrong != NULL ? EXIT_USAGE : EXIT_CLEAN;
     if (wrong != NULL)
@@ -177,7 +176,6 @@ int join_main(int argc, char **argv)
         fputs(usage, stdout);
     else
         code = run_join(&arguments, &arena);
-    arena_done(&arena);
     curl_global_cleanup();
     return code;
 }

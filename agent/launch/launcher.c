@@ -70,14 +70,12 @@ static void log_copy(enum logger_level level, const char *event, const char *cop
 static void read_proven(struct launcher *self)
 {
     struct error error = {0};
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     if (disk_small_read(self->proven_path, &text, &error) == ERROR_OK &&
         text.length == sizeof self->news.proven)
         memcpy(self->news.proven, text.data, text.length);
     for (size_t i = 0; i < LAUNCH_PROVEN_MAX; i++)
         self->news.proven[i][LAUNCH_DIGEST_BYTES - 1] = '\0';
-    bytes_done(&text);
 }
 
 static void set_proven(struct launcher *self, const char *newest, const char *older)

@@ -242,11 +242,9 @@ static bool ask(struct courier *self, struct question *question, struct arena *a
 void courier_ask_nothing(struct courier *self, size_t peer, uint32_t patience, struct courier_result *out)
 {
     struct question question = {.peer = peer, .patience = patience};
-    struct arena arena;
-    arena_init(&arena, 65536);
+    SCOPED_ARENA(arena, 65536);
     if (!ask(self, &question, &arena, out) && out->contact == CONTACT_LATER)
         out->contact = CONTACT_NONE; /* no segment is worth a try */
-    arena_done(&arena);
 }
 
 /** Where each one goes on. @param held  zeros; gets it @return false: the peer doesn't answer, or takes nothing */
@@ -254,9 +252,8 @@ static bool ask_for_doubts(struct courier *self, struct question question, struc
                            uint64_t *held, struct courier_result *out)
 {
     uint8_t kind[SEGMENT_ID_BYTES];
-    struct bytes ids;
     size_t place = 0;
-    bytes_init(&ids, 0);
+    SCOPED_BYTES(ids, 0);
     for (size_t i = 0; i < parcels->count; i++) {
         if (!parcels->items[i].record.doubt)
             continue;
@@ -278,7 +275,6 @@ static bool ask_for_doubts(struct courier *self, struct question question, struc
             good = read_receipt(self->pace->store, parcel, receipt, UINT64_MAX, out);
         }
     }
-    bytes_done(&ids);
     return good;
 }
 

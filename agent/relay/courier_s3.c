@@ -169,7 +169,6 @@ static void add_signature(struct signing *self, const struct s3_put *put, const 
 {
     uint8_t digest[DIGEST_BYTES];
     char hex[HEX_BYTES];
-    struct bytes key;
     const char *colon = strchr(put->key, ':'), *day = arena_printf(&self->arena, "%.8s", stamp),
                *scope = arena_printf(&self->arena, "%s/%s/s3/aws4_request", day, put->region);
     CHECK(colon, "a key without its id");
@@ -178,7 +177,7 @@ static void add_signature(struct signing *self, const struct s3_put *put, const 
     const char *const steps[] = {
         day, put->region, "s3", "aws4_request",
         arena_printf(&self->arena, "AWS4-HMAC-SHA256\n%s\n%s\n%s", stamp, scope, hex)};
-    bytes_init(&key, 0);
+    SCOPED_BYTES(key, 0);
     bytes_printf(&key, "AWS4%s", colon + 1);
     for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) { /* each result is the next step's key */
         hash_keyed(key.data, key.length, steps[i], strlen(steps[i]), digest);
@@ -186,7 +185,6 @@ static void add_signature(struct signing *self, const struct s3_put *put, const 
         bytes_clear(&key);
         bytes_append(&key, digest, sizeof digest);
     }
-    bytes_done(&key);
     hex_encode(digest, sizeof digest, hex);
     http_call_header(headers, S3_AUTHORIZATION "Credential=%.*s/%s, SignedHeaders=%s, Signature=%s",
                      (int)(colon - put->key), put->key, scope, (const char *)self->names.data, hex);

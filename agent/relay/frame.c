@@ -32,14 +32,12 @@ void frame_agent(const char *agent, uint64_t mark, char out[FRAME_AGENT_LINE_BYT
 void frame_write(const struct frame *frame, struct bytes *out)
 {
     uint8_t length[2];
-    struct bytes head;
-    bytes_init(&head, FRAME_HEAD_BYTES_MAX);
+    SCOPED_BYTES(head, FRAME_HEAD_BYTES_MAX);
     schema_pack(&frame_schema, frame, &head);
     CHECK(!head.overflow, "a frame's head has bounds");
     put_u16(length, (uint16_t)head.length);
     bytes_append(out, length, sizeof length);
     bytes_append(out, head.data, head.length);
-    bytes_done(&head);
 }
 
 /* --- reading --- */

@@ -104,9 +104,8 @@ static bool is_known(struct inbox *self, const struct partial *partial, struct a
 {
     const uint8_t *key = partial->key;
     uint8_t seen[1 + PARTIAL_KEY_BYTES];
-    struct bytes value;
     struct error error = {0};
-    bytes_init(&value, 0);
+    SCOPED_BYTES(value, 0);
     key_make('s', key, seen);
     const enum error_code code = kv_get(self->kv, NULL, span_of(seen, sizeof seen), &value, &error);
     if (code == ERROR_OK && value.length >= FRAME_PROOF_BYTES)
@@ -118,7 +117,6 @@ static bool is_known(struct inbox *self, const struct partial *partial, struct a
         (void)later(receipt, "what has arrived can't be read");
     if (code == ERROR_OK && disk_exists(partial->path))
         want_place(receipt, partial->bytes);
-    bytes_done(&value);
     return code != ERROR_NOT_FOUND;
 }
 
@@ -293,18 +291,16 @@ static void remember(struct kv_batch *batch, struct arrival *arrival, uint64_t n
 {
     uint8_t key[1 + PARTIAL_KEY_BYTES], seen[FRAME_PROOF_BYTES + 8];
     const struct landing landing = {arrival->host, arrival->stream, span_text(arrival->name)};
-    struct bytes packed;
     memcpy(seen, arrival->partial->digest, FRAME_PROOF_BYTES);
     put_u64(seen + FRAME_PROOF_BYTES, now_ms);
     key_make('s', arrival->partial->key, key);
     kv_batch_put(batch, span_of(key, sizeof key), span_of(seen, sizeof seen));
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     schema_pack(&landing_schema, &landing, &packed);
     key_make('l', arrival->partial->key, key);
     kv_batch_put(batch, span_of(key, sizeof key), bytes_span(&packed));
     turn_make(&landing, atomic_fetch_add(&arrival->inbox->turns, 1), arrival->partial->key, arrival->noted);
     kv_batch_put(batch, span_of(arrival->noted, TURN_BYTES), bytes_span(&packed));
-    bytes_done(&packed);
 }
 
 /** Makes all files durable, then writes the batch. @param losses  when the first of them was begun
@@ -427,17 +423,15 @@ void inbox_land(struct inbox *self, struct arrival *const *arrivals, size_t coun
 static bool is_sound(struct inbox *self, const struct partial *partial)
 {
     uint8_t seen[1 + PARTIAL_KEY_BYTES], digest[DIGEST_BYTES];
-    struct bytes value;
     struct error error = {0};
     const int fd = open(partial->path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return true;
-    bytes_init(&value, 0);
+    SCOPED_BYTES(value, 0);
     key_make('s', partial->key, seen);
     const bool sound = kv_get(self->kv, NULL, span_of(seen, sizeof seen), &value, &error) == ERROR_OK &&
                        value.length >= FRAME_PROOF_BYTES && file_hash(fd, 0, digest, NULL) &&
                        memcmp(value.data, digest, FRAME_PROOF_BYTES) == 0;
-    bytes_done(&value);
     close(fd);
     return sound;
 }
@@ -472,13 +466,12 @@ static bool land_noted(struct inbox *self, const uint8_t turn[TURN_BYTES], const
 static enum error_code land_left(struct inbox *self, bool verify, struct error *error)
 {
     struct span key, value;
-    struct arena arena;
     struct landing landing;
     uint8_t blocked[ROW_BYTES] = {0}; /* the last row in which one had no place */
     pthread_mutex_lock(&self->lock);
     const uint64_t before = self->left;
     pthread_mutex_unlock(&self->lock);
-    arena_init(&arena, 65536);
+    SCOPED_ARENA(arena, 65536);
     struct kv_batch *batch = kv_batch_new();
     struct kv_iterator *iterator = kv_iterate(self->kv, NULL, span_text("k"), span_text("l"), false);
     while (kv_iterator_next(iterator, &key, &value)) {
@@ -488,7 +481,6 @@ static enum error_code land_left(struct inbox *self, bool verify, struct error *
             !land_noted(self, key.data, &landing, verify, memcmp(blocked, key.data, ROW_BYTES) == 0, batch))
             memcpy(blocked, key.data, ROW_BYTES);
     }
-    arena_done(&arena);
     pthread_mutex_lock(&self->lock);
     self->left = self->left - before + (blocked[0] != 0);
     pthread_mutex_unlock(&self->lock);
@@ -530,7 +522,6 @@ static void forget_part(void *context, const char *name)
     char folder[PATH_TEXT_BYTES], path[PATH_TEXT_BYTES];
     uint8_t raw[PARTIAL_KEY_BYTES], key[1 + PARTIAL_KEY_BYTES];
     struct stat status;
-    struct bytes landing;
     struct error error = {0};
     path_join(folder, self->settings->inbox, ".partial");
     path_join(path, folder, name);
@@ -538,7 +529,7 @@ static void forget_part(void *context, const char *name)
         status.st_ctime + (time_t)(INBOX_KEPT_MS / 1000) >= time(NULL))
         return;
     key_make('l', raw, key);
-    bytes_init(&landing, 0);
+    SCOPED_BYTES(landing, 0);
     struct partial *partial = partial_get(self->partials, raw);
     pthread_mutex_lock(&partial->lock);
     /* What has arrived and had no place yet is no part. */
@@ -547,7 +538,6 @@ static void forget_part(void *context, const char *name)
         partial_remove(partial);
     pthread_mutex_unlock(&partial->lock);
     partial_put(self->partials, partial);
-    bytes_done(&landing);
 }
 
 /** Opens the key-value store anew after a failed write, and lands what is left. @return false: it is still stuck */

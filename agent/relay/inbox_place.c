@@ -97,12 +97,9 @@ static void make_key(const struct landing *landing, uint8_t out[KEY_BYTES])
 static uint64_t recall_number(struct kv *numbers, struct span key)
 {
     struct error error = {0};
-    struct bytes value;
-    bytes_init(&value, 0);
+    SCOPED_BYTES(value, 0);
     const bool known = kv_get(numbers, NULL, key, &value, &error) == ERROR_OK && value.length >= 8;
-    const uint64_t number = known ? get_u64(value.data) : 1;
-    bytes_done(&value);
-    return number;
+    return known ? get_u64(value.data) : 1;
 }
 
 static void note_number(struct kv *numbers, struct span key, uint64_t number, uint64_t now_ms)

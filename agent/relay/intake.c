@@ -414,10 +414,9 @@ enum error_code intake_put(struct segment_store *store, struct ledger *ledger, s
                            char id[SEGMENT_ID_TEXT_BYTES], struct error *error)
 {
     struct segment segment;
-    struct arena arena;
     uint8_t event[16];
     random_bytes(event, sizeof event);
-    arena_init(&arena, 8192);
+    SCOPED_ARENA(arena, 8192);
     enum error_code code =
         segment_store_finish(draft, stream, name, key ? span_text(key) : span_of(event, sizeof event),
                              wall_ms, &arena, &segment, error);
@@ -430,7 +429,6 @@ enum error_code intake_put(struct segment_store *store, struct ledger *ledger, s
         hex_encode(segment.id.data, segment.id.bytes, id);
     else if (finished)
         ledger_refuse(ledger, segment.id);
-    arena_done(&arena);
     return code;
 }
 

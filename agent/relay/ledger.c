@@ -57,36 +57,30 @@ static void dead_key(const struct segment *segment, const char *peer, struct byt
 
 static void index_dead(struct change *change, const struct record *record, bool there)
 {
-    struct bytes key;
-    bytes_init(&key, 0);
+    SCOPED_BYTES(key, 0);
     dead_key(&record->segment, record->peer, &key);
     if (there)
         kv_batch_put(change->batch, bytes_span(&key), record->segment.id);
     else
         kv_batch_delete(change->batch, bytes_span(&key));
-    bytes_done(&key);
 }
 
 enum error_code record_read_dead(struct ledger *self, const struct segment *segment, const char *peer,
                                  struct arena *arena, struct record *out, struct error *error)
 {
-    struct bytes key, id;
-    bytes_init(&key, 0);
-    bytes_init(&id, 0);
+    SCOPED_BYTES(key, 0);
+    SCOPED_BYTES(id, 0);
     dead_key(segment, peer, &key);
     enum error_code code = kv_get(self->kv, NULL, bytes_span(&key), &id, error);
     if (code == ERROR_OK)
         code = record_read(self, bytes_span(&id), peer, arena, out, error);
-    bytes_done(&id);
-    bytes_done(&key);
     return code == ERROR_OK && out->state != RECORD_DEADLETTER ? ERROR_NOT_FOUND : code;
 }
 
 static void index_open(struct change *change, const struct record *record, uint64_t name, bool there)
 {
     uint8_t by_name[RECORD_NAME_KEY_BYTES];
-    struct bytes by_age;
-    bytes_init(&by_age, 0);
+    SCOPED_BYTES(by_age, 0);
     record_name_key(name, record->order, record->segment.id.data, by_name);
     record_age_key(record, &by_age);
     if (there) {
@@ -97,12 +91,10 @@ static void index_open(struct change *change, const struct record *record, uint6
         kv_batch_delete(change->batch, span_of(by_name, sizeof by_name));
         kv_batch_delete(change->batch, bytes_span(&by_age));
     }
-    bytes_done(&by_age);
 }
 
 static void index_change(struct change *change, const struct record *record, bool there)
 {
-    struct bytes key;
     uint8_t name[8];
     put_u64(name, record_name(record));
     if (record->state == RECORD_DEADLETTER)
@@ -111,7 +103,7 @@ static void index_change(struct change *change, const struct record *record, boo
         memset(change->ledger->pinned_below, 0, sizeof change->ledger->pinned_below);
     if (record_is_open(record->state))
         index_open(change, record, get_u64(name), there);
-    bytes_init(&key, 0);
+    SCOPED_BYTES(key, 0);
     record_index_key(record, &key);
     if (there)
         kv_batch_put(change->batch, bytes_span(&key), span_of(name, sizeof name));
@@ -120,30 +112,24 @@ static void index_change(struct change *change, const struct record *record, boo
     change->counts[record->state] += there ? 1 : -1;
     tally_count(tally_of(change->ledger, change->tallies, record->peer), (enum record_state)record->state,
                 record->segment.bytes, there);
-    bytes_done(&key);
 }
 
 void record_write(struct change *change, const struct record *record)
 {
-    struct bytes key, value;
-    bytes_init(&key, 0);
-    bytes_init(&value, 0);
+    SCOPED_BYTES(key, 0);
+    SCOPED_BYTES(value, 0);
     record_key(record->segment.id, record->peer, &key);
     record_pack(record, &value);
     kv_batch_put(change->batch, bytes_span(&key), bytes_span(&value));
     index_change(change, record, true);
-    bytes_done(&value);
-    bytes_done(&key);
 }
 
 void record_forget(struct change *change, const struct record *record)
 {
-    struct bytes key;
-    bytes_init(&key, 0);
+    SCOPED_BYTES(key, 0);
     record_key(record->segment.id, record->peer, &key);
     kv_batch_delete(change->batch, bytes_span(&key));
     index_change(change, record, false);
-    bytes_done(&key);
 }
 
 bool record_move(struct change *change, struct record *record, enum record_event event)
@@ -205,15 +191,12 @@ enum error_code change_fail(struct change *change, enum error_code code, struct 
 enum error_code record_read(struct ledger *self, struct span id, const char *peer, struct arena *arena,
                             struct record *out, struct error *error)
 {
-    struct bytes key, value;
-    bytes_init(&key, 0);
-    bytes_init(&value, 0);
+    SCOPED_BYTES(key, 0);
+    SCOPED_BYTES(value, 0);
     record_key(id, peer, &key);
     enum error_code code = kv_get(self->kv, NULL, bytes_span(&key), &value, error);
     if (code == ERROR_OK)
         code = record_unpack(bytes_span(&value), arena, out, error);
-    bytes_done(&value);
-    bytes_done(&key);
     return code;
 }
 
@@ -221,11 +204,10 @@ enum error_code places_read(struct ledger *self, enum record_state state, const 
                             size_t limit, struct arena *arena, struct place *out, size_t *count,
                             struct error *error)
 {
-    struct bytes first, end;
     struct span key, value;
     struct place place;
-    bytes_init(&first, 0);
-    bytes_init(&end, 0);
+    SCOPED_BYTES(first, 0);
+    SCOPED_BYTES(end, 0);
     record_index_prefix(state, peer, &first);
     bytes_append(&end, first.data, first.length);
     end.data[end.length - 1]++; /* behind a name that is its NUL */
@@ -237,8 +219,6 @@ enum error_code places_read(struct ledger *self, enum record_state state, const 
         place.peer = arena_text(arena, place.peer, strlen(place.peer));
         out[(*count)++] = place;
     }
-    bytes_done(&first);
-    bytes_done(&end);
     return kv_iterator_close(iterator, error);
 }
 
@@ -255,16 +235,11 @@ enum error_code keys_walk(struct ledger *self, struct span first, struct span li
 enum error_code records_walk(struct ledger *self, struct span id, key_visit_fn *visit, void *context,
                              struct error *error)
 {
-    struct bytes first, end;
-    bytes_init(&first, 0);
-    bytes_init(&end, 0);
+    SCOPED_BYTES(first, 0);
+    SCOPED_BYTES(end, 0);
     record_key(id, "", &first);
     record_key(id, "\xff", &end);
-    const enum error_code code =
-        keys_walk(self, bytes_span(&first), bytes_span(&end), false, visit, context, error);
-    bytes_done(&first);
-    bytes_done(&end);
-    return code;
+    return keys_walk(self, bytes_span(&first), bytes_span(&end), false, visit, context, error);
 }
 
 struct need {
@@ -277,12 +252,10 @@ static bool find_need(void *context, struct span key, struct span value)
     struct need *self = context;
     struct record record;
     struct error error = {0};
-    struct arena arena;
     (void)key;
-    arena_init(&arena, LEDGER_MEMORY);
+    SCOPED_ARENA(arena, LEDGER_MEMORY);
     self->found = record_unpack(value, &arena, &record, &error) != ERROR_OK ||
                   (!record_is_over(record.state) && (!self->but || strcmp(record.peer, self->but) != 0));
-    arena_done(&arena);
     return !self->found;
 }
 
@@ -304,12 +277,9 @@ static void note_key(const char *name, struct bytes *out)
 static enum error_code note_read(struct ledger *self, const char *name, struct bytes *out,
                                  struct error *error)
 {
-    struct bytes key;
-    bytes_init(&key, 0);
+    SCOPED_BYTES(key, 0);
     note_key(name, &key);
-    const enum error_code code = kv_get(self->kv, NULL, bytes_span(&key), out, error);
-    bytes_done(&key);
-    return code;
+    return kv_get(self->kv, NULL, bytes_span(&key), out, error);
 }
 
 enum error_code ledger_recall(struct ledger *self, const char *name, struct bytes *out, struct error *error)
@@ -333,12 +303,8 @@ enum error_code ledger_note(struct ledger *self, const char *name, struct span v
 static uint64_t number_read(struct ledger *self, const char *name)
 {
     struct error error = {0};
-    struct bytes value;
-    bytes_init(&value, 0);
-    const uint64_t number =
-        note_read(self, name, &value, &error) == ERROR_OK && value.length == 8 ? get_u64(value.data) : 0;
-    bytes_done(&value);
-    return number;
+    SCOPED_BYTES(value, 0);
+    return note_read(self, name, &value, &error) == ERROR_OK && value.length == 8 ? get_u64(value.data) : 0;
 }
 
 static void recall_totals(struct ledger *self)
@@ -385,12 +351,10 @@ static void read_waiting(struct ledger *self, struct span id, const char *peer, 
 {
     struct record record;
     struct error error = {0};
-    struct arena arena;
-    arena_init(&arena, LEDGER_MEMORY);
+    SCOPED_ARENA(arena, LEDGER_MEMORY);
     const bool read = record_read(self, id, peer, &arena, &record, &error) == ERROR_OK;
     *order = read ? record.order : 0;
     *bytes = read ? record.segment.bytes : 0;
-    arena_done(&arena);
 }
 
 /** Counts the records by their index, and finds the highest order. */
@@ -426,9 +390,8 @@ static size_t move_some(struct ledger *self, enum record_state state, const char
 {
     struct place places[LEDGER_BATCH_MAX];
     struct record record;
-    struct arena arena;
     size_t count = 0;
-    arena_init(&arena, 2 * LEDGER_MEMORY);
+    SCOPED_ARENA(arena, 2 * LEDGER_MEMORY);
     struct change change = change_begin(self);
     enum error_code code =
         places_read(self, state, peer, UINT64_MAX, LEDGER_BATCH_MAX, &arena, places, &count, error);
@@ -443,7 +406,6 @@ static size_t move_some(struct ledger *self, enum record_state state, const char
         (void)record_move(&change, &record, event);
     }
     code = code == ERROR_OK ? change_end(&change, true, error) : change_fail(&change, code, error);
-    arena_done(&arena);
     return code == ERROR_OK ? count : 0;
 }
 
@@ -462,7 +424,6 @@ static enum error_code go_on(struct ledger *self, struct error *error)
 {
     static const enum record_state open_states[] = {RECORD_SCHEDULED, RECORD_FAILED};
     struct strangers strangers = {.count = 0};
-    struct bytes running;
     if (count_all(self, &strangers, error) != ERROR_OK)
         return ledger_mend(self, error->code, error);
     if (retired_convert_ledger(self, error) != ERROR_OK)
@@ -478,10 +439,9 @@ static enum error_code go_on(struct ledger *self, struct error *error)
                 ;
     }
     /* An agent that was ended in order has left nothing between store and ledger. */
-    bytes_init(&running, 0);
+    SCOPED_BYTES(running, 0);
     const bool crashed = note_read(self, RUNNING_NOTE, &running, error) != ERROR_OK || running.length != 1 ||
                          running.data[0] == '1';
-    bytes_done(&running);
     if (error->code != ERROR_OK || (crashed && ledger_adopt_store(self, error) != ERROR_OK))
         return error->code;
     return ledger_keep_newest_of_all(self, error);

@@ -17,16 +17,14 @@ static enum error_code replace_dead(struct change *change, const struct segment 
                                     struct bytes *replaced, struct error *error)
 {
     struct record dead;
-    struct arena arena;
     if (change->ledger->counts[RECORD_DEADLETTER] == 0)
         return ERROR_OK;
-    arena_init(&arena, LEDGER_MEMORY);
+    SCOPED_ARENA(arena, LEDGER_MEMORY);
     const enum error_code code = record_read_dead(change->ledger, segment, peer, &arena, &dead, error);
     if (code == ERROR_OK) {
         record_forget(change, &dead);
         bytes_append(replaced, dead.segment.id.data, SEGMENT_ID_BYTES);
     }
-    arena_done(&arena);
     return code == ERROR_NOT_FOUND ? ERROR_OK : code;
 }
 
@@ -42,8 +40,7 @@ static enum error_code add_one(struct change *change, const struct segment *segm
 {
     struct ledger *self = change->ledger;
     struct record record;
-    struct arena arena;
-    arena_init(&arena, LEDGER_MEMORY);
+    SCOPED_ARENA(arena, LEDGER_MEMORY);
     enum error_code code = record_read(self, segment->id, peer, &arena, &record, error);
     if (code == ERROR_NOT_FOUND) {
         record = (struct record){.segment = *segment,
@@ -65,7 +62,6 @@ static enum error_code add_one(struct change *change, const struct segment *segm
         record.refusals = 0;
         *changed = record_move(change, &record, RECORD_REPEAT);
     }
-    arena_done(&arena);
     return code;
 }
 

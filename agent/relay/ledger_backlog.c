@@ -33,14 +33,12 @@ static void note_age(struct ledger *self, struct span key, uint64_t *oldest_ms)
 {
     struct record record;
     struct error error = {0};
-    struct arena arena;
     struct place place;
-    arena_init(&arena, LEDGER_MEMORY);
+    SCOPED_ARENA(arena, LEDGER_MEMORY);
     if (record_index_read(key, &place.peer, &place.id, &place.order) &&
         record_read(self, place.id, place.peer, &arena, &record, &error) == ERROR_OK &&
         (*oldest_ms == 0 || record.segment.queued_ms < *oldest_ms))
         *oldest_ms = record.segment.queued_ms;
-    arena_done(&arena);
 }
 
 /** Within a priority the index has the oldest first. @return the next priority that may have any; 0: none */
@@ -48,12 +46,11 @@ static uint32_t look_from(struct ledger *self, enum record_state state, const ch
                           uint64_t *oldest_ms)
 {
     const size_t count_max = state == RECORD_FAILED ? REFUSED_READ_MAX : 1;
-    struct bytes first, end;
     struct span key, value;
     struct error error = {0};
     uint32_t next = 0;
-    bytes_init(&first, 0);
-    bytes_init(&end, 0);
+    SCOPED_BYTES(first, 0);
+    SCOPED_BYTES(end, 0);
     record_index_prefix(state, peer, &first);
     record_index_prefix(state, peer, &end);
     bytes_append(&first, &(uint8_t){(uint8_t)priority}, 1);
@@ -65,8 +62,6 @@ static uint32_t look_from(struct ledger *self, enum record_state state, const ch
         note_age(self, key, oldest_ms);
     }
     const bool read = kv_iterator_close(iterator, &error) == ERROR_OK; /* else the next transfer mends it */
-    bytes_done(&first);
-    bytes_done(&end);
     return read && next <= UINT8_MAX ? next : 0;
 }
 

@@ -219,15 +219,12 @@ static bool note_waiting(void *context, struct span key, struct span value)
 static bool is_first_key(const struct eviction *self, struct span key)
 {
     const struct record *first = &self->records[0];
-    struct bytes own;
     for (size_t i = 1; i < self->count; i++)
         if (self->records[i].order < first->order)
             first = &self->records[i];
-    bytes_init(&own, 0);
+    SCOPED_BYTES(own, 0);
     record_age_key(first, &own);
-    const bool same = span_equal(bytes_span(&own), key);
-    bytes_done(&own);
-    return same;
+    return span_equal(bytes_span(&own), key);
 }
 
 static bool evict_segment(void *context, struct span key, struct span id)

@@ -21,11 +21,10 @@ static bool is_chosen(const struct ledger_choice *choice, const struct record *r
 static enum error_code read_step(struct ledger *self, enum record_state state,
                                  const struct ledger_choice *choice, struct step *step, struct error *error)
 {
-    struct bytes end;
     struct span key, value;
     struct place place;
     enum error_code code = ERROR_OK;
-    bytes_init(&end, 0);
+    SCOPED_BYTES(end, 0);
     record_index_prefix(state, choice->peer, &end);
     end.data[end.length - 1]++;
     bytes_append(&step->after, "", 1);
@@ -53,7 +52,6 @@ static enum error_code read_step(struct ledger *self, enum record_state state,
     struct error closing = {0};
     if (kv_iterator_close(iterator, code == ERROR_OK ? error : &closing) != ERROR_OK && code == ERROR_OK)
         code = error->code;
-    bytes_done(&end);
     return ledger_mend(self, code, error);
 }
 

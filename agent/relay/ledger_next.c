@@ -127,17 +127,14 @@ static bool choose_scheduled(void *context, struct span key, struct span value)
 /** Among those whose priority is `from` or more, and less than `below`. */
 static void choose_among(struct choice *self, uint8_t from, uint8_t below, bool backwards)
 {
-    struct bytes first, limit;
-    bytes_init(&first, 0);
-    bytes_init(&limit, 0);
+    SCOPED_BYTES(first, 0);
+    SCOPED_BYTES(limit, 0);
     record_index_prefix(RECORD_SCHEDULED, self->peer->name, &first);
     record_index_prefix(RECORD_SCHEDULED, self->peer->name, &limit);
     bytes_append(&first, &from, 1);
     bytes_append(&limit, &below, 1);
     (void)!keys_walk(self->change->ledger, bytes_span(&first), bytes_span(&limit), backwards,
                      choose_scheduled, self, &self->error);
-    bytes_done(&first);
-    bytes_done(&limit);
 }
 
 enum error_code ledger_choose(struct change *change, const struct relay_peer *peer, size_t count_max,

@@ -99,14 +99,12 @@ enum error_code ledger_order(struct ledger *self, struct span id, const char *pe
                              struct error *error)
 {
     struct record record;
-    struct arena arena;
-    arena_init(&arena, LEDGER_MEMORY);
+    SCOPED_ARENA(arena, LEDGER_MEMORY);
     pthread_mutex_lock(&self->lock);
     enum error_code code = find(self, id, peer, &arena, &record, error);
     if (code == ERROR_OK)
         code = order(self, &record, event, error);
     pthread_mutex_unlock(&self->lock);
-    arena_done(&arena);
     return code;
 }
 
@@ -140,14 +138,12 @@ enum error_code ledger_purge(struct ledger *self, struct span id, const char *pe
                              struct error *error)
 {
     struct record record;
-    struct arena arena;
-    arena_init(&arena, LEDGER_MEMORY);
+    SCOPED_ARENA(arena, LEDGER_MEMORY);
     pthread_mutex_lock(&self->lock);
     enum error_code code = find(self, id, peer, &arena, &record, error);
     if (code == ERROR_OK)
         code = purge(self, &record, really, error);
     pthread_mutex_unlock(&self->lock);
-    arena_done(&arena);
     return code;
 }
 

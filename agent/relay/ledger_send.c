@@ -145,26 +145,23 @@ void records_forget_old(struct change *change, enum record_state state, const ch
     struct place places[LEDGER_BATCH_MAX];
     struct record record;
     struct error error = {0};
-    struct arena arena;
     size_t count = 0;
     const uint64_t now_ms = ledger_now_ms(self);
     const bool many = self->counts[state] > LEDGER_KEPT_MAX;
     const uint64_t before = many ? UINT64_MAX : now_ms > LEDGER_KEPT_MS ? now_ms - LEDGER_KEPT_MS : 0;
-    arena_init(&arena, 2 * LEDGER_MEMORY);
+    SCOPED_ARENA(arena, 2 * LEDGER_MEMORY);
     if (before > 0 &&
         places_read(self, state, peer, before, LEDGER_BATCH_MAX, &arena, places, &count, &error) == ERROR_OK)
         for (size_t i = 0; i < count; i++)
             if (record_read(self, places[i].id, peer, &arena, &record, &error) == ERROR_OK)
                 record_forget(change, &record);
-    arena_done(&arena);
 }
 
 static enum error_code settle(struct ledger *self, const struct parcels *parcels, struct error *error)
 {
-    struct arena arena;
     struct change change = change_begin(self);
     enum error_code code = ERROR_OK;
-    arena_init(&arena, 2 * LEDGER_MEMORY);
+    SCOPED_ARENA(arena, 2 * LEDGER_MEMORY);
     if (parcels->count > 0)
         records_forget_old(&change, RECORD_ACKED, parcels->items[0].record.peer);
     for (size_t i = 0; i < parcels->count && code == ERROR_OK; i++) {
@@ -176,7 +173,6 @@ static enum error_code settle(struct ledger *self, const struct parcels *parcels
         else if (code == ERROR_NOT_FOUND) /* purged meanwhile */
             code = ERROR_OK;
     }
-    arena_done(&arena);
     if (code == ERROR_OK)
         return change_end(&change, true, error);
     return change_fail(&change, code, error);

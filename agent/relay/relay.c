@@ -68,13 +68,11 @@ static void follow(struct relay *self, const struct relay_orders *orders)
 
 enum error_code relay_obey(struct relay *self, const struct relay_orders *orders, struct error *error)
 {
-    struct bytes packed;
     char path[PATH_TEXT_BYTES];
     path_join(path, self->settings->folder, ORDERS_FILE);
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     schema_pack(&orders_schema, orders, &packed);
     const enum error_code code = disk_small_write(path, bytes_span(&packed), error);
-    bytes_done(&packed);
     if (code == ERROR_OK)
         follow(self, orders);
     return code;
@@ -85,12 +83,10 @@ static void recall(struct relay *self)
     const struct relay_settings *settings = self->settings;
     struct relay_orders orders = {0};
     struct error error = {0};
-    struct bytes text;
-    struct arena arena;
     char path[PATH_TEXT_BYTES];
     path_join(path, settings->folder, ORDERS_FILE);
-    arena_init(&arena, 4096);
-    bytes_init(&text, 0);
+    SCOPED_ARENA(arena, 4096);
+    SCOPED_BYTES(text, 0);
     bool known = disk_exists(path);
     if (known && (disk_small_read(path, &text, &error) != ERROR_OK ||
                   schema_unpack(&orders_schema, bytes_span(&text), &arena, &orders, &error) != ERROR_OK)) {
@@ -108,20 +104,16 @@ static void recall(struct relay *self)
     bytes_clear(&text);
     if (ledger_recall(self->ledger, THROTTLE_NOTE, &text, &error) == ERROR_OK)
         throttle_read(&self->throttle, bytes_span(&text));
-    bytes_done(&text);
-    arena_done(&arena);
     follow(self, &orders);
 }
 
 static void note_throttle(struct relay *self)
 {
     struct error error = {0};
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     throttle_write(&self->throttle, &text);
     if (ledger_note(self->ledger, THROTTLE_NOTE, bytes_span(&text), &error) != ERROR_OK)
         log_error("relay", "the counts can't be kept", "why=\"%s\"", error.message);
-    bytes_done(&text);
 }
 
 /* --- threads --- */

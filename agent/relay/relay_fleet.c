@@ -47,30 +47,26 @@ static const struct schema ends_schema = SCHEMA("relay order ends", struct ends,
 static void ends_read(struct relay *self, struct arena *arena, struct ends *out)
 {
     struct error error = {0};
-    struct bytes text;
     *out = (struct ends){0};
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     if (ledger_recall(self->ledger, ENDS_NOTE, &text, &error) == ERROR_OK &&
         schema_unpack(&ends_schema, bytes_span(&text), arena, out, &error) != ERROR_OK)
         log_error("relay", "what was ordered is forgotten", "why=\"%s\"", error.message);
-    bytes_done(&text);
 }
 
 static void ends_add(struct relay *self, const struct ends *before, const struct end *end)
 {
     struct end items[ENDS_MAX];
     struct error error = {0};
-    struct bytes text;
     const size_t kept = before->count < ENDS_MAX ? before->count : ENDS_MAX - 1;
     if (kept > 0)
         memcpy(items, before->items + before->count - kept, kept * sizeof *items);
     items[kept] = *end;
     const struct ends ends = {.items = items, .count = kept + 1};
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     schema_pack(&ends_schema, &ends, &text);
     if (ledger_note(self->ledger, ENDS_NOTE, bytes_span(&text), &error) != ERROR_OK)
         log_error("relay", "the end of an order can't be kept", "why=\"%s\"", error.message);
-    bytes_done(&text);
 }
 
 /* --- orders --- */
@@ -81,13 +77,11 @@ static bool is_delivered_or_due(struct relay *self, const struct relay_remote *o
     uint8_t id[SEGMENT_ID_BYTES];
     struct record record;
     struct error error = {0};
-    struct arena arena;
-    arena_init(&arena, 65536);
+    SCOPED_ARENA(arena, 65536);
     const bool found =
         ledger_resolve(self->ledger, order->segment_id, order->peer_id, id, &error) == ERROR_OK &&
         ledger_find(self->ledger, span_of(id, sizeof id), order->peer_id, &arena, &record, &error) ==
             ERROR_OK;
-    arena_done(&arena);
     return found && (record.state == RECORD_ACKED || record_is_open(record.state));
 }
 
@@ -103,11 +97,9 @@ static bool is_so_already(struct relay *self, enum relay_order what, const struc
 /** @param again  it was begun before, and a crash may have come between it and its end */
 static enum error_code begin(struct relay *self, const char *order_id, bool *again, struct error *error)
 {
-    struct bytes before;
-    bytes_init(&before, 0);
+    SCOPED_BYTES(before, 0);
     const enum error_code code = ledger_recall(self->ledger, BEGUN_NOTE, &before, error);
     *again = code == ERROR_OK && span_equal(bytes_span(&before), span_text(order_id));
-    bytes_done(&before);
     *error = (struct error){0};
     return *again ? ERROR_OK : ledger_note(self->ledger, BEGUN_NOTE, span_text(order_id), error);
 }
@@ -128,11 +120,10 @@ void relay_fleet_do(struct relay *self, const struct relay_remote *order)
     static const char *const strategies[] = {
         [RELAY_RETRY] = "retry", [RELAY_FORCE] = "force", [RELAY_PURGE] = "purge"};
     struct error error = {0};
-    struct arena arena;
     struct ends before;
     json_t *answer = NULL;
     size_t what = 0;
-    arena_init(&arena, 65536);
+    SCOPED_ARENA(arena, 65536);
     ends_read(self, &arena, &before);
     bool done = false, again = false;
     for (size_t i = 0; i < before.count; i++)
@@ -156,7 +147,6 @@ void relay_fleet_do(struct relay *self, const struct relay_remote *order)
         ends_add(self, &before, &end);
     }
     json_decref(answer);
-    arena_done(&arena);
 }
 
 /* --- the report --- */
@@ -165,10 +155,9 @@ static json_t *letters_json(struct relay *self)
 {
     struct record *records;
     struct error error = {0};
-    struct arena arena;
     size_t count = 0;
     json_t *letters = json_array();
-    arena_init(&arena, LETTERS_MEMORY);
+    SCOPED_ARENA(arena, LETTERS_MEMORY);
     if (ledger_list(self->ledger, RECORD_DEADLETTER, LETTERS_MAX, &arena, &records, &count, &error) !=
         ERROR_OK)
         count = 0;
@@ -184,22 +173,19 @@ static json_t *letters_json(struct relay *self)
         CHECK(letter, "a dead letter has no JSON form");
         (void)json_array_append_new(letters, letter);
     }
-    arena_done(&arena);
     return letters;
 }
 
 static json_t *ends_json(struct relay *self)
 {
     struct ends ends;
-    struct arena arena;
     json_t *list = json_array();
-    arena_init(&arena, 65536);
+    SCOPED_ARENA(arena, 65536);
     ends_read(self, &arena, &ends);
     for (size_t i = 0; i < ends.count; i++)
         (void)json_array_append_new(list, json_pack("{s:s, s:b, s:s*}", "order_id", ends.items[i].order_id,
                                                     "failed", ends.items[i].failed, "detail",
                                                     ends.items[i].detail));
-    arena_done(&arena);
     return list;
 }
 

@@ -331,16 +331,14 @@ static enum error_code list_first(struct relay *self, enum record_state state, s
 {
     uint64_t counts[RECORD_STATES];
     struct record *records;
-    struct arena arena;
     size_t count;
-    arena_init(&arena, RECORD_MEMORY);
+    SCOPED_ARENA(arena, RECORD_MEMORY);
     const enum error_code code =
         ledger_list(self->ledger, state, (size_t)listing->limit, &arena, &records, &count, error);
     for (size_t i = 0; i < count && code == ERROR_OK; i++)
         list_record(listing, &records[i]);
     ledger_counts(self->ledger, counts);
     listing->total = counts[state];
-    arena_done(&arena);
     return code;
 }
 
@@ -370,8 +368,7 @@ enum error_code relay_inspect(struct relay *self, const char *segment, const cha
 {
     uint8_t id[SEGMENT_ID_BYTES];
     struct record record;
-    struct arena arena;
-    arena_init(&arena, 65536);
+    SCOPED_ARENA(arena, 65536);
     enum error_code code = ledger_resolve(self->ledger, segment, peer, id, error);
     if (code == ERROR_OK)
         code = ledger_find(self->ledger, span_of(id, sizeof id), peer, &arena, &record, error);
@@ -382,7 +379,6 @@ enum error_code relay_inspect(struct relay *self, const char *segment, const cha
             (void)json_array_append_new(attempts, attempt_json(&record.history[i]));
         json_put(*out, "attempts", attempts);
     }
-    arena_done(&arena);
     return code;
 }
 

@@ -193,15 +193,13 @@ void segment_store_drop(struct segment_draft *draft)
 static bool write_head(const struct segment_draft *draft, const struct segment *segment)
 {
     uint8_t head[SEGMENT_STORE_HEAD_BYTES] = {0};
-    struct bytes packed;
-    bytes_init(&packed, sizeof head - HEAD_FIXED);
+    SCOPED_BYTES(packed, sizeof head - HEAD_FIXED);
     schema_pack(&segment_schema, segment, &packed);
     CHECK(!packed.overflow, "a segment's head has bounds");
     memcpy(head, magic, sizeof magic);
     put_u16(head + 4, (uint16_t)packed.length);
     put_u32(head + 6, crc32c(0, packed.data, packed.length));
     memcpy(head + HEAD_FIXED, packed.data, packed.length);
-    bytes_done(&packed);
     return file_write_at(draft->fd, head, sizeof head, 0);
 }
 

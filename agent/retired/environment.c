@@ -83,14 +83,12 @@ const char *retired_environment_compare(const struct environment_readings *self,
 
 void retired_environment_read_both(const char *path, struct arena *arena, struct environment_readings *out)
 {
-    struct bytes text;
     struct error error = {0};
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     if (file_read(path, &text, &error) == ERROR_OK)
         retired_environment_parse(path, bytes_span(&text), arena, out);
     else
         *out = (struct environment_readings){.literal.fault = error, .systemd.fault = error};
-    bytes_done(&text);
 }
 
 const char *retired_environment_read(const char *folder, const char *path, struct arena *arena,

@@ -8,10 +8,9 @@ enum error_code retired_convert_landings(struct kv *arrived, uint64_t *turns, st
 {
     uint8_t turn[TURN_BYTES], other[PARTIAL_KEY_BYTES];
     struct span key, value;
-    struct arena arena;
     struct landing landing;
     struct error ignored = {0};
-    arena_init(&arena, LANDING_MEMORY);
+    SCOPED_ARENA(arena, LANDING_MEMORY);
     struct kv_batch *batch = kv_batch_new();
     struct kv_iterator *iterator = kv_iterate(arrived, NULL, span_text("l"), span_text("m"), false);
     while (kv_iterator_next(iterator, &key, &value)) {
@@ -23,7 +22,6 @@ enum error_code retired_convert_landings(struct kv *arrived, uint64_t *turns, st
         if (turn_before(arrived, turn, other, &ignored) == ERROR_NOT_FOUND)
             kv_batch_put(batch, span_of(turn, sizeof turn), value);
     }
-    arena_done(&arena);
     enum error_code code = kv_iterator_close(iterator, error);
     if (code == ERROR_OK)
         code = kv_write(arrived, batch, (struct kv_write_options){.sync = false}, error);

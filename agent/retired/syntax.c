@@ -29,13 +29,11 @@ static const char *find_difference(const char *folder, const struct release *rel
 
 static bool needs_literal_syntax(const char *folder, const char *name, const struct release *release)
 {
-    struct arena arena;
-    arena_init(&arena, ARTIFACT_MEMORY);
+    SCOPED_ARENA(arena, ARTIFACT_MEMORY);
     const char *difference = release->version[0] ? find_difference(folder, release, &arena) : NULL;
     if (difference)
         log_warn("unit", "environment_file keeps the syntax of 0.4.0",
                  "artifact=%s version=%s differs=\"%s\"", name, release->version, difference);
-    arena_done(&arena);
     return difference != NULL;
 }
 

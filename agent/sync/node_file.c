@@ -22,11 +22,10 @@ void node_file_write(const struct edge_settings *settings, const struct sync_ans
 {
     char path[PATH_TEXT_BYTES], head[HEAD_BYTES];
     struct error error = {0};
-    struct bytes text, before;
     path_join(path, settings->state_dir, "nodes");
     hash_urls(settings, head);
-    bytes_init(&text, 0);
-    bytes_init(&before, 0);
+    SCOPED_BYTES(text, 0);
+    SCOPED_BYTES(before, 0);
     bytes_printf(&text, "%s\n", head);
     for (size_t i = 0; i < answer->member_count; i++)
         bytes_printf(&text, "%s\n", answer->members[i]);
@@ -34,8 +33,6 @@ void node_file_write(const struct edge_settings *settings, const struct sync_ans
                          span_equal(bytes_span(&before), bytes_span(&text));
     if (!is_same && file_make(path, bytes_span(&text), 0640, true, &error) != ERROR_OK)
         log_warn("sync", "the nodes' addresses can't be stored", "why=\"%s\"", error.message);
-    bytes_done(&before);
-    bytes_done(&text);
 }
 
 void node_file_recall(const struct edge_settings *settings, struct sync_state *state)
@@ -43,11 +40,10 @@ void node_file_recall(const struct edge_settings *settings, struct sync_state *s
     char path[PATH_TEXT_BYTES], head[HEAD_BYTES], *rest = NULL;
     const char *lines[1 + NODES_MAX];
     struct error error = {0};
-    struct bytes text;
     size_t count = 0;
     path_join(path, settings->state_dir, "nodes");
     hash_urls(settings, head);
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     if (file_read_up_to(path, FILE_BYTES_MAX, &text, &error) == ERROR_OK) {
         bytes_append(&text, "", 1);
         for (const char *line = strtok_r((char *)text.data, "\n", &rest); line && count <= NODES_MAX;
@@ -56,5 +52,4 @@ void node_file_recall(const struct edge_settings *settings, struct sync_state *s
     }
     if (count > 1 && settings->url_count > 0 && strcmp(lines[0], head) == 0)
         sync_learn_members(state, lines + 1, count - 1);
-    bytes_done(&text);
 }

@@ -20,7 +20,6 @@ static bool pack_sample(const json_t *json, struct bytes *out)
 /** @return false: more than the numbers of its sample has changed */
 static bool list_artifact_counts(const json_t *before, json_t *after, struct bytes *counts)
 {
-    struct bytes old_sample, new_sample;
     const char *name;
     json_t *value;
     json_object_foreach(after, name, value)
@@ -28,24 +27,20 @@ static bool list_artifact_counts(const json_t *before, json_t *after, struct byt
         if (strcmp(name, "sample") != 0 && !json_equal(value, json_object_get(before, name)))
             return false;
     }
-    bytes_init(&old_sample, 0);
-    bytes_init(&new_sample, 0);
-    const bool is_listed = json_object_size(before) == json_object_size(after) &&
-                           pack_sample(json_object_get(before, "sample"), &old_sample) &&
-                           pack_sample(json_object_get(after, "sample"), &new_sample) &&
-                           repeat_list_counts(bytes_span(&old_sample), bytes_span(&new_sample), counts);
-    bytes_done(&old_sample);
-    bytes_done(&new_sample);
-    return is_listed;
+    SCOPED_BYTES(old_sample, 0);
+    SCOPED_BYTES(new_sample, 0);
+    return json_object_size(before) == json_object_size(after) &&
+           pack_sample(json_object_get(before, "sample"), &old_sample) &&
+           pack_sample(json_object_get(after, "sample"), &new_sample) &&
+           repeat_list_counts(bytes_span(&old_sample), bytes_span(&new_sample), counts);
 }
 
 /** Adds `counts`, and the artifacts of which more has changed. @return false: all of them must be sent */
 static bool add_artifact_changes(const json_t *before, const json_t *after, json_t *changes)
 {
-    struct bytes counts;
     json_t *replaced = json_array();
     bool is_listed = json_array_size(before) == json_array_size(after);
-    bytes_init(&counts, 0);
+    SCOPED_BYTES(counts, 0);
     for (size_t i = 0; is_listed && i < json_array_size(after); i++) {
         json_t *old_one = json_array_get(before, i), *new_one = json_array_get(after, i);
         const size_t length = counts.length;
@@ -62,7 +57,6 @@ static bool add_artifact_changes(const json_t *before, const json_t *after, json
     if (is_listed && json_array_size(replaced) > 0)
         json_object_set(changes, "artifacts", replaced);
     json_decref(replaced);
-    bytes_done(&counts);
     return is_listed;
 }
 

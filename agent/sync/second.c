@@ -138,8 +138,7 @@ static bool take_stops(struct second *self, struct span text, bool is_pushed)
 {
     struct sync_answer *answer = &self->answer;
     struct error error = {0};
-    struct arena arena;
-    arena_init(&arena, 2 * ANSWER_BYTES_MAX);
+    SCOPED_ARENA(arena, 2 * ANSWER_BYTES_MAX);
     const bool is_read = sync_read(text, &arena, answer, &error) == ERROR_OK && answer->switch_tag[0];
     if (is_read && answer->remembered)
         repeater_confirm(&self->repeater);
@@ -151,7 +150,6 @@ static bool take_stops(struct second *self, struct span text, bool is_pushed)
                                                             has_killed, clock_monotonic_ms());
         json_decref(order);
     }
-    arena_done(&arena);
     return is_read;
 }
 

@@ -87,14 +87,12 @@ static void note_authority(struct sync *self)
 {
     struct pinned pinned = {0};
     struct http_call call = {0};
-    struct bytes pem;
-    bytes_init(&pem, 0);
+    SCOPED_BYTES(pem, 0);
     set_trust(self, &pinned, &call);
     if (self->settings->ca_file && is_encrypted(self) &&
         file_read(self->settings->ca_file, &pem, NULL) == ERROR_OK)
         (void)authority_pin_read(bytes_span(&pem), pinned.kept);
     (void)text_print(self->state.authority, sizeof self->state.authority, "%s", pinned.kept);
-    bytes_done(&pem);
 }
 
 /* --- what was seen --- */
@@ -103,22 +101,19 @@ static void note_authority(struct sync *self)
 static void keep_seen(struct sync *self)
 {
     struct error error = {0};
-    struct bytes packed;
-    bytes_init(&packed, DISK_SMALL_BYTES_MAX);
+    SCOPED_BYTES(packed, DISK_SMALL_BYTES_MAX);
     self->state.is_history_unsaved = false;
     seen_pack(&self->state.seen, &packed);
     if (disk_small_write(self->history_path, span_text(self->state.history), &error) != ERROR_OK ||
         disk_small_write(self->seen_path, bytes_span(&packed), &error) != ERROR_OK)
         log_error("sync", "what was seen can't be kept", "why=\"%s\"", error.message);
-    bytes_done(&packed);
 }
 
 static void recall_seen(struct sync *self)
 {
     struct error error = {0};
-    struct bytes packed;
     struct seen seen;
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     if (disk_exists(self->seen_path)) {
         if (disk_small_read(self->seen_path, &packed, &error) == ERROR_OK &&
             seen_unpack(bytes_span(&packed), &self->arena, &seen, &error) == ERROR_OK) {
@@ -132,7 +127,6 @@ static void recall_seen(struct sync *self)
         packed.length > 0)
         (void)text_print(self->state.history, sizeof self->state.history, "%.*s", (int)packed.length,
                          (const char *)packed.data);
-    bytes_done(&packed);
 }
 
 /* --- one request --- */

@@ -218,8 +218,7 @@ static void leave_readable(json_t *list, const struct field *field, struct error
     for (size_t i = json_array_size(list); i-- > 0;) {
         json_t *element = json_array_get(list, i);
         struct error error = {0};
-        struct arena arena;
-        arena_init(&arena, ELEMENT_BYTES_MAX);
+        SCOPED_ARENA(arena, ELEMENT_BYTES_MAX);
         leave_known(element, field->schema, unread);
         if (i >= field->max)
             (void)error_set(&error, ERROR_TOO_BIG, "there are more than %" PRIu64, (uint64_t)field->max);
@@ -230,7 +229,6 @@ static void leave_readable(json_t *list, const struct field *field, struct error
             (void)error_prefix(unread, "%s %zu", field->schema->name, i + 1);
             json_array_remove(list, i);
         }
-        arena_done(&arena);
     }
 }
 

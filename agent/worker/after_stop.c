@@ -14,10 +14,9 @@ void after_stop_read(const char *run, const char *likely, struct after_stop *out
 {
     char path[PATH_TEXT_BYTES];
     struct error error = {0};
-    struct bytes content;
     *out = (struct after_stop){0};
     path_join(path, run, FILE_NAME);
-    bytes_init(&content, 0);
+    SCOPED_BYTES(content, 0);
     const enum error_code code = disk_small_read(path, &content, &error);
     bytes_append(&content, "", 1);
     const char *text = (const char *)content.data;
@@ -29,7 +28,6 @@ void after_stop_read(const char *run, const char *likely, struct after_stop *out
     } else if (code != ERROR_NOT_FOUND) {
         (void)text_print(out->owed, sizeof out->owed, "%s", likely);
     }
-    bytes_done(&content);
 }
 
 void after_stop_write(const char *run, const struct after_stop *self)

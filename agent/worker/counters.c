@@ -276,14 +276,11 @@ enum error_code counters_parse(const struct artifact_metrics *metrics, struct by
 static enum error_code read_page(const struct artifact_metrics *metrics, struct worker_counts *out,
                                  struct matched_series *matched, struct error *error)
 {
-    struct bytes page;
     char why[KEEPER_REASON_BYTES];
-    bytes_init(&page, METRICS_BYTES_MAX);
-    const enum error_code code = fetch_metrics(metrics, &page, why) || page.overflow
-                                     ? counters_parse(metrics, &page, out, matched, error)
-                                     : error_set(error, ERROR_UNAVAILABLE, "%.60s: %s", metrics->url, why);
-    bytes_done(&page);
-    return code;
+    SCOPED_BYTES(page, METRICS_BYTES_MAX);
+    return fetch_metrics(metrics, &page, why) || page.overflow
+               ? counters_parse(metrics, &page, out, matched, error)
+               : error_set(error, ERROR_UNAVAILABLE, "%.60s: %s", metrics->url, why);
 }
 
 /* --- counters that keep falling --- */

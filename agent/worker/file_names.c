@@ -41,15 +41,13 @@ static bool read_names(int record, char text[RECORD_BYTES_MAX + 1])
 void file_names_write(int record, const struct variable *variables)
 {
     char stored[RECORD_BYTES_MAX + 1];
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     for (const struct variable *one = variables; one; one = one->next)
         bytes_printf(&text, "%s\n", one->name);
     const bool is_stored = read_names(record, stored) && span_equal(span_text(stored), bytes_span(&text));
     bytes_append_text(&text, END);
     if (!is_stored && ftruncate(record, 0) == 0 && file_write_at(record, text.data, text.length, 0))
         (void)fsync(record);
-    bytes_done(&text);
 }
 
 bool file_names_are_known(const char *folder, const char *path)

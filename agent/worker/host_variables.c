@@ -24,9 +24,8 @@ static void store_file(const struct edge_settings *settings, const char *name, s
 {
     char path[PATH_TEXT_BYTES];
     struct error error = {0};
-    struct bytes stored;
     path_join(path, settings->state_dir, name);
-    bytes_init(&stored, 0);
+    SCOPED_BYTES(stored, 0);
     if (content.bytes == 0)
         (void)unlink(path);
     else if ((file_read(path, &stored, &(struct error){0}) != ERROR_OK ||
@@ -34,39 +33,32 @@ static void store_file(const struct edge_settings *settings, const char *name, s
              file_make(path, content, 0640, true, &error) != ERROR_OK)
         log_warn("agent", "the next workers get the earlier name, labels and flag address", "why=\"%s\"",
                  error.message);
-    bytes_done(&stored);
 }
 
 void host_variables_store(const struct edge_settings *settings)
 {
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     bytes_printf(&text, "EDGED_HOST=%s%c", settings->name, '\0');
     if (settings->flags.listen != NULL)
         bytes_printf(&text, "EDGED_FLAGS_URL=http://%s%c", settings->flags.listen, '\0');
     append_labels(settings, &text);
     store_file(settings, OWN_FILE, bytes_span(&text));
-    bytes_done(&text);
 }
 
 void host_variables_store_labels(const struct edge_settings *settings, const char *labels)
 {
-    struct bytes own, given;
-    bytes_init(&own, 0);
-    bytes_init(&given, 0);
+    SCOPED_BYTES(own, 0);
+    SCOPED_BYTES(given, 0);
     append_labels(settings, &own);
     bytes_printf(&given, "EDGED_LABELS=%s%c", labels, '\0');
     if (span_equal(bytes_span(&own), bytes_span(&given)))
         bytes_clear(&given);
     store_file(settings, LABELS_FILE, bytes_span(&given));
-    bytes_done(&given);
-    bytes_done(&own);
 }
 
 static void read_pairs(const char *path, struct arena *arena, struct field_pair *pairs, size_t *count)
 {
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     const size_t length = file_read(path, &text, &(struct error){0}) == ERROR_OK ? text.length : 0;
     for (size_t at = 0; at < length && *count < PAIRS_MAX;) {
         const char *begin = (const char *)text.data + at,
@@ -76,7 +68,6 @@ static void read_pairs(const char *path, struct arena *arena, struct field_pair 
                 (struct field_pair){arena_text(arena, pair, (size_t)(equals - pair)), equals + 1};
         at += strlen(pair) + 1;
     }
-    bytes_done(&text);
 }
 
 const struct field_pair *host_variables_read(const char *folder, struct arena *arena)

@@ -176,14 +176,12 @@ static uint64_t promised_ms(const struct keepers *self, const char *sha256)
     char versions[PATH_TEXT_BYTES], version[PATH_TEXT_BYTES];
     struct artifact artifact = {0};
     struct error error = {0};
-    struct arena arena;
     if (!sha256[0])
         return 0;
-    arena_init(&arena, ARTIFACT_MEMORY);
+    SCOPED_ARENA(arena, ARTIFACT_MEMORY);
     path_join(versions, self->folder, "versions");
     path_join(version, versions, sha256);
     const bool known = artifact_read(version, &arena, &artifact, &error) == ERROR_OK;
-    arena_done(&arena);
     return known ? artifact.worker.stop_after_ms * (artifact.worker.after_stop_count > 0 ? 2 : 1)
                  : LONGEST_MS;
 }

@@ -88,16 +88,13 @@ static bool descends(pid_t pid, pid_t ancestor)
 static bool has_mark(pid_t pid, const char *run)
 {
     char path[64], wanted[PATH_TEXT_BYTES + 16];
-    struct bytes text;
     snprintf(path, sizeof path, "/proc/%d/environ", (int)pid);
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     bytes_append(&text, "", 1);
     (void)!file_read_up_to(path, ENVIRONMENT_BYTES_MAX, &text, NULL);
     wanted[0] = '\0';
     const int length = snprintf(wanted + 1, sizeof wanted - 1, PROCESSES_MARK "=%s", run) + 2; /* both NULs */
-    const bool found = memmem(text.data, text.length, wanted, (size_t)length) != NULL;
-    bytes_done(&text);
-    return found;
+    return memmem(text.data, text.length, wanted, (size_t)length) != NULL;
 }
 
 static int belongs(const void *context, pid_t pid)
@@ -119,16 +116,14 @@ static pid_t pid_at(const struct bytes *list, size_t at)
 /** Appends a kernel's file of numbers. @return false: it can't be read */
 static bool list_file(const char *path, struct bytes *list)
 {
-    struct bytes text;
     char *rest;
     uint64_t pid;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     const bool is_read = file_read_up_to(path, LISTED_BYTES_MAX, &text, NULL) == ERROR_OK;
     bytes_append(&text, "", 1);
     for (char *word = strtok_r((char *)text.data, " \n", &rest); word; word = strtok_r(NULL, " \n", &rest))
         if (parse_u64(word, INT32_MAX, &pid))
             bytes_append(list, &(pid_t){(pid_t)pid}, sizeof(pid_t));
-    bytes_done(&text);
     return is_read;
 }
 
@@ -205,13 +200,11 @@ static void list_from_all(const struct search *self, struct bytes *list)
 /** Lists all processes before it visits one: a child that is started in response to a signal must not get that signal. */
 static void each(const struct search *self, void (*visit)(void *context, pid_t pid), void *context)
 {
-    struct bytes found;
-    bytes_init(&found, 0);
+    SCOPED_BYTES(found, 0);
     if (!list_kept(self, &found))
         list_from_all(self, &found);
     for (size_t at = 0; at < found.length; at += sizeof(pid_t))
         visit(context, pid_at(&found, at));
-    bytes_done(&found);
 }
 
 static struct search search_for(const char *run, pid_t keeper)

@@ -69,11 +69,9 @@ enum error_code revision_files_read_state(const char *folder, struct revisions *
     char path[PATH_TEXT_BYTES];
     struct stored stored = {0};
     struct error fault = {0};
-    struct bytes packed;
-    struct arena arena;
     make_path(path, folder, STATE);
-    bytes_init(&packed, 0);
-    arena_init(&arena, REVISION_MEMORY);
+    SCOPED_BYTES(packed, 0);
+    SCOPED_ARENA(arena, REVISION_MEMORY);
     if (disk_small_read(path, &packed, &fault) != ERROR_OK ||
         schema_unpack(&stored_schema, bytes_span(&packed), &arena, &stored, &fault) != ERROR_OK)
         stored = (struct stored){0};
@@ -85,8 +83,6 @@ enum error_code revision_files_read_state(const char *folder, struct revisions *
     COPY(out->fallback, stored.fallback);
     COPY(out->failure, stored.failure);
     unpack_limit(stored.error_limit_bps, out);
-    arena_done(&arena);
-    bytes_done(&packed);
     return fault.code == ERROR_OK || fault.code == ERROR_NOT_FOUND
                ? ERROR_OK
                : error_set(error, fault.code, "%s", fault.message);
@@ -162,10 +158,8 @@ static enum error_code provide(const char *folder, const char *id, const struct 
                                struct error *error)
 {
     struct revision there;
-    struct arena arena;
-    arena_init(&arena, REVISION_MEMORY);
+    SCOPED_ARENA(arena, REVISION_MEMORY);
     const bool is_there = revision_files_read(folder, id, &arena, &there, &(struct error){0}) == ERROR_OK;
-    arena_done(&arena);
     return is_there ? ERROR_OK
            : given != NULL && strcmp(given->id, id) == 0
                ? store_revision(folder, given, error)
@@ -180,16 +174,14 @@ enum error_code revision_files_write(const char *folder, const struct revisions 
                                   state->is_pending, state->was_down, pack_limit(state)};
     char own[PATH_TEXT_BYTES], path[PATH_TEXT_BYTES];
     struct error left = {0};
-    struct bytes packed;
     make_path(own, folder, "");
     make_path(path, folder, STATE);
     if (disk_folder_make(own, error) != ERROR_OK ||
         provide(folder, state->is_pending ? state->next : state->current, given, error) != ERROR_OK)
         return error->code;
-    bytes_init(&packed, DISK_SMALL_BYTES_MAX);
+    SCOPED_BYTES(packed, DISK_SMALL_BYTES_MAX);
     schema_pack(&stored_schema, &stored, &packed);
     const enum error_code code = disk_small_write(path, bytes_span(&packed), error);
-    bytes_done(&packed);
     if (code == ERROR_OK) /* what stays goes with the next write */
         (void)!disk_list(own, remove_unnamed, &(struct sweep){folder, state, &left}, &left);
     return code;

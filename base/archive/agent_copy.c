@@ -83,13 +83,11 @@ enum error_code agent_copy_sign(const char *folder, const char *arch, const char
 static enum error_code read_signed(const char *folder, char out[SIGNED_BYTES], struct error *error)
 {
     char path[PATH_TEXT_BYTES];
-    struct bytes text;
     path_join(path, folder, AGENT_COPY_ARCH ".signed");
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     const enum error_code code = file_read(path, &text, error);
     bytes_append(&text, "", 1);
     (void)text_print(out, SIGNED_BYTES, "%s", (const char *)text.data);
-    bytes_done(&text);
     if (code == ERROR_NOT_FOUND)
         return error_set(error, code, "it has no signed agent for " AGENT_COPY_ARCH);
     return code == ERROR_OK ? code : error_set(error, ERROR_IO, "its signature can't be read");

@@ -505,10 +505,9 @@ static enum error_code check_all(const char *path, struct arena *arena, struct a
 static enum error_code take_document(const struct document *document, struct arena *arena,
                                      struct artifact *out, struct error *error)
 {
-    struct bytes faults;
     struct artifact artifact = {0};
     enum error_code code;
-    bytes_init(&faults, 0);
+    SCOPED_BYTES(faults, 0);
     if (!document_take(document, document->json, &artifact_schema, arena, &artifact, &faults))
         code = error_set(error, ERROR_INVALID, "%.*s", (int)faults.length - 1, (const char *)faults.data);
     else if (artifact.is_agent &&
@@ -518,7 +517,6 @@ static enum error_code take_document(const struct document *document, struct are
                                        ", a version, and nothing else");
     else
         code = check_all(ARTIFACT_FILE, arena, &artifact, error);
-    bytes_done(&faults);
     if (code == ERROR_OK)
         *out = artifact;
     return code;

@@ -270,16 +270,14 @@ static enum error_code take_entry(struct unpacking *self, struct archive_entry *
 static enum error_code make_manifest(const struct unpacking *self, struct error *error)
 {
     const struct tarball_bounds *bounds = self->reader.bounds;
-    struct bytes text;
     const int file = openat(self->root, ARTIFACT_FILE, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
     if (file < 0)
         return path_error(error, ARTIFACT_FILE);
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     tarball_program_manifest(&(struct tarball_program){.name = bounds->name, .version = bounds->version},
                              &text);
     const bool made = file_write(file, text.data, text.length) && fchmod(file, 0644) == 0;
     const enum error_code code = made ? ERROR_OK : path_error(error, ARTIFACT_FILE);
-    bytes_done(&text);
     close(file);
     return code;
 }

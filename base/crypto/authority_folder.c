@@ -55,9 +55,8 @@ enum error_code authority_folder_make(const char *folder, struct error *error)
 enum error_code authority_show(const struct authority *self, const char *folder, struct error *error)
 {
     char path[PATH_TEXT_BYTES], wanted[AUTHORITY_PIN_BYTES], shown[AUTHORITY_PIN_BYTES] = "";
-    struct bytes pem;
     path_join(path, folder, AUTHORITY_CERTIFICATE);
-    bytes_init(&pem, 0);
+    SCOPED_BYTES(pem, 0);
     authority_pin(self, wanted);
     enum error_code code = file_read(path, &pem, NULL);
     if (code != ERROR_OK || !authority_pin_read(bytes_span(&pem), shown) || strcmp(shown, wanted) != 0) {
@@ -65,7 +64,6 @@ enum error_code authority_show(const struct authority *self, const char *folder,
         authority_certificate(self, &pem);
         code = file_make(path, bytes_span(&pem), 0644, true, error);
     }
-    bytes_done(&pem);
     return code;
 }
 

@@ -137,22 +137,17 @@ const char *sealing_open(const struct authority *authority, struct span older_ke
     struct span value = open_with_own(authority, binding, sealed, arena);
     if (value.data != NULL)
         return value.data;
-    struct arena keys;
-    arena_init(&keys, KEYS_ARENA_BYTES);
+    SCOPED_ARENA(keys, KEYS_ARENA_BYTES);
     value = open_with_any(open_state_keys(authority, older_keys, &keys), binding, sealed, arena);
     if (value.data == NULL)
         value = open_with_any(open_file_keys(authority, &keys), binding, sealed, arena);
-    arena_done(&keys);
     return value.data;
 }
 
 bool sealing_opens_keys(const struct authority *authority, struct span older_keys)
 {
-    struct arena keys;
-    arena_init(&keys, KEYS_ARENA_BYTES);
-    const bool opens = open_state_keys(authority, older_keys, &keys).data != NULL;
-    arena_done(&keys);
-    return opens;
+    SCOPED_ARENA(keys, KEYS_ARENA_BYTES);
+    return open_state_keys(authority, older_keys, &keys).data != NULL;
 }
 
 static bool has_key(struct span keys, const struct data_key *key)
@@ -206,10 +201,8 @@ void sealing_hand_over_to_file(const struct authority *authority, struct span ol
                                struct authority *successor)
 {
     const struct data_key next = derive_key(successor, AUTHORITY_NUMBER);
-    struct arena keys;
-    arena_init(&keys, KEYS_ARENA_BYTES);
+    SCOPED_ARENA(keys, KEYS_ARENA_BYTES);
     authority_set_older_keys(successor, hand_over(authority, older_keys, FILE_KEYS_MAX, &next, &keys));
-    arena_done(&keys);
 }
 
 struct span sealing_keep_text_keys(const struct authority *authority, struct span older_keys,

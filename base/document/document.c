@@ -162,9 +162,8 @@ static enum error_code read_pair(struct parsing *self, const struct document_nod
     if ((code = read_text(self, written, SCALAR_KEY, &scalar)) != ERROR_OK)
         return code;
     char path[PATH_BYTES_MAX];
-    struct bytes name;
     json_t *value = NULL;
-    bytes_init(&name, 0);
+    SCOPED_BYTES(name, 0);
     document_key(scalar.text, object->schema, &name);
     const char *key = (const char *)name.data;
     text_print(path, sizeof path, "%s%s%s", object->path, object->path[0] ? "." : "", key);
@@ -176,7 +175,6 @@ static enum error_code read_pair(struct parsing *self, const struct document_nod
                : read_value(self, given, &member, &value);
     if (code == ERROR_OK)
         CHECK(json_object_set_new(out, key, value) == 0, "out of memory");
-    bytes_done(&name);
     return code;
 }
 
@@ -313,17 +311,13 @@ static enum error_code parse_part(const struct part *part, const struct schema *
 static enum error_code parse_file(struct part file, const struct schema *schema, struct document *out,
                                   struct error *error)
 {
-    struct bytes readable;
     if (file.text.bytes > DOCUMENT_BYTES_MAX)
         return error_set(error, ERROR_TOO_BIG, "%s: larger than %u bytes", file.name, DOCUMENT_BYTES_MAX);
-    bytes_init(&readable, 0);
+    SCOPED_BYTES(readable, 0);
     if (file.text.bytes > 0)
         (file.is_archived ? pasted_mend_file : document_readable)(file.text, &readable);
     file.text = bytes_span(&readable);
-    const enum error_code code =
-        parse_part(&file, schema, schema == &document_any ? &document_json_field : NULL, out, error);
-    bytes_done(&readable);
-    return code;
+    return parse_part(&file, schema, schema == &document_any ? &document_json_field : NULL, out, error);
 }
 
 enum error_code document_parse(const char *name, const char *text, size_t length, const struct schema *schema,
@@ -374,12 +368,10 @@ static const char *text_of(const struct bytes *text)
 enum error_code document_load(const char *path, size_t bytes_max, const struct schema *schema,
                               struct document *out, struct error *error)
 {
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     enum error_code code = load_text(path, bytes_max, &text, error);
     if (code == ERROR_OK)
         code = document_parse(name_of(path), text_of(&text), text.length, schema, out, error);
-    bytes_done(&text);
     return code;
 }
 
@@ -442,9 +434,8 @@ enum error_code document_load_records(const char *path, const struct schema *sch
                                       document_record_fn *visit, void *context, struct error *error)
 {
     const struct records records = {schema, visit, context, error};
-    struct bytes text, readable;
-    bytes_init(&text, 0);
-    bytes_init(&readable, 0);
+    SCOPED_BYTES(text, 0);
+    SCOPED_BYTES(readable, 0);
     enum error_code code = load_text(path, DOCUMENT_RECORDS_BYTES_MAX, &text, error);
     /* The text is split into lines before libyaml sees it, which works only in UTF-8. */
     if (code == ERROR_OK &&
@@ -458,8 +449,6 @@ enum error_code document_load_records(const char *path, const struct schema *sch
         document_readable(span_of(text_of(&text), text.length), &readable);
         code = visit_records(&records, name_of(path), span_of(text_of(&readable), readable.length));
     }
-    bytes_done(&readable);
-    bytes_done(&text);
     return code;
 }
 

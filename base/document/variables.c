@@ -21,10 +21,9 @@ static const char *find_value(const char *prefix, const struct field_pair *other
 bool variables_fill(const char **text, const char *prefix, const struct field_pair *others,
                     struct arena *arena, char missing[NAME_BYTES_MAX + 1])
 {
-    struct bytes filled;
     const char *rest = *text, *begin, *end;
     bool whole = true;
-    bytes_init(&filled, 0);
+    SCOPED_BYTES(filled, 0);
     while (whole && rest != NULL && (begin = strstr(rest, "${")) != NULL &&
            (end = strchr(begin, '}')) != NULL) {
         snprintf(missing, NAME_BYTES_MAX + 1, "%.*s", (int)(end - begin - 2), begin + 2);
@@ -37,6 +36,5 @@ bool variables_fill(const char **text, const char *prefix, const struct field_pa
         bytes_append(&filled, rest, strlen(rest) + 1);
         *text = arena_text(arena, (const char *)filled.data, filled.length - 1);
     }
-    bytes_done(&filled);
     return whole;
 }

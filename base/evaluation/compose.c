@@ -92,13 +92,11 @@ struct json_t *flag_file_compose(const struct json_t *shared, struct host_flags 
     }
     json_t *source = json_pack("{s:o, s:O*, s:O*}", "replaced", self.replaced, "staged", host.staged,
                                "versions", host.versions);
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     if (json_text(source, JSON_COMPACT, &text))
         json_object_set_new(file, SOURCE, json_stringn((const char *)text.data, text.length));
     json_object_set_new(file, "flags", self.flags);
     json_object_set_new(file, RULE_EVALUATORS, self.rules);
-    bytes_done(&text);
     json_decref(source);
     return file;
 }

@@ -99,18 +99,16 @@ static void write_place(const struct place *place, struct bytes *out)
 static bool refuse(struct compiler *self, const struct place *place, const char *format, ...) PRINTF(3, 4);
 static bool refuse(struct compiler *self, const struct place *place, const char *format, ...)
 {
-    struct bytes where;
     va_list arguments;
     va_start(arguments, format);
     (void)error_setv(self->error, ERROR_INVALID, format, arguments);
     va_end(arguments);
-    bytes_init(&where, 0);
+    SCOPED_BYTES(where, 0);
     write_place(place, &where);
     if (where.length > 0) {
         const int length = (int)(where.length < PLACE_BYTES_MAX ? where.length : PLACE_BYTES_MAX) - 1;
         (void)error_prefix(self->error, "%.*s", length, (const char *)where.data + 1);
     }
-    bytes_done(&where);
     return false;
 }
 
@@ -293,12 +291,9 @@ static bool visit_results(void *context, const struct logic_node *node)
 
 bool logic_results(const struct logic *self, logic_result_fn *visit, void *context)
 {
-    struct arena arena;
-    arena_init(&arena, COMPILED_MAX);
+    SCOPED_ARENA(arena, COMPILED_MAX);
     struct results results = {.scratch = {.arena = &arena}, .visit = visit, .context = context};
-    const bool all = visit_results(&results, &self->root);
-    arena_done(&arena);
-    return all;
+    return visit_results(&results, &self->root);
 }
 
 struct logic_outcome logic_evaluate(const struct logic *self, const struct logic_subject *subject,

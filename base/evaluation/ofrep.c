@@ -62,8 +62,7 @@ static uint32_t evaluate(const struct flag_snapshot *flags, const struct ofrep_q
                          const json_t *context, struct bytes *out)
 {
     uint32_t steps_left = STEPS_MAX, status = 200;
-    struct arena arena;
-    arena_init(&arena, LOGIC_ARENA_BYTES);
+    SCOPED_ARENA(arena, LOGIC_ARENA_BYTES);
     struct flag_asker asker = {.context = context,
                                .wall_s = question->wall_s,
                                .arena = &arena,
@@ -82,7 +81,6 @@ static uint32_t evaluate(const struct flag_snapshot *flags, const struct ofrep_q
         ofrep_refuse(question->key, "FLAG_NOT_FOUND", "there is no such flag", out);
         status = 404;
     }
-    arena_done(&arena);
     return status;
 }
 

@@ -59,15 +59,12 @@ static void compiled_release(struct compiled *self)
 
 static const char *keep_json(struct compiled *self, const json_t *json)
 {
-    struct bytes text;
     if (json == NULL || json_is_null(json))
         return NULL;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     CHECK(json_text(json, JSON_COMPACT | JSON_ENCODE_ANY, &text), "a value of flag %s has no text",
           self->key);
-    const char *kept = arena_text(&self->arena, (const char *)text.data, text.length);
-    bytes_done(&text);
-    return kept;
+    return arena_text(&self->arena, (const char *)text.data, text.length);
 }
 
 /* Python and Java refuse a whole number where the program asks for a float, so 0 is written as 0.0 beside 0.5. */

@@ -765,9 +765,8 @@ enum error_code kv_verify(struct kv *self, struct error *error)
 
 enum error_code kv_salvage_tail(const char *folder, const char *to, struct kv **out, struct error *error)
 {
-    struct bytes batches;
     struct kv *tail = NULL;
-    bytes_init(&batches, 0);
+    SCOPED_BYTES(batches, 0);
     enum error_code code = kv_wal_tail(folder, &batches, error);
     if (code == ERROR_OK)
         code = kv_open(to, &(struct kv_options){.create = true, .wal = true}, &tail, error);
@@ -777,7 +776,6 @@ enum error_code kv_salvage_tail(const char *folder, const char *to, struct kv **
         code = kv_write(tail, &batch, (struct kv_write_options){0}, error);
         rocksdb_writebatch_destroy(batch.batch);
     }
-    bytes_done(&batches);
     if (code == ERROR_OK)
         *out = tail;
     else

@@ -134,15 +134,13 @@ static enum error_code visit_files(const char *folder, visit_fn *visit, void *co
         code = error_set(error, ERROR_IO, "%s has more than %u write-ahead logs", folder, FILES_MAX);
     qsort(names.numbers, names.count, sizeof(names.numbers[0]), by_number);
     for (uint32_t i = 0; code == ERROR_OK && i < names.count; i++) {
-        struct bytes log;
         int length = snprintf(path, sizeof(path), "%s/%06" PRIu64 ".log", folder, names.numbers[i]);
         if (length < 0 || (size_t)length >= sizeof(path))
             return error_set(error, ERROR_INVALID, "path %.100s... is too long", folder);
-        bytes_init(&log, 0);
+        SCOPED_BYTES(log, 0);
         code = file_read_up_to(path, FILE_BYTES_MAX, &log, error);
         if (code == ERROR_OK)
             code = visit(context, path, &log, error);
-        bytes_done(&log);
     }
     return code;
 }

@@ -68,15 +68,12 @@ bool http_query_next(const char **query, struct arena *arena, const char **name,
 const char *text_escape(const char *text, struct arena *arena)
 {
     static const char plain[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._~-";
-    struct bytes out;
-    bytes_init(&out, 0);
+    SCOPED_BYTES(out, 0);
     for (; *text; text++) {
         if (strchr(plain, *text))
             bytes_append(&out, text, 1);
         else
             bytes_printf(&out, "%%%02X", (unsigned)(unsigned char)*text);
     }
-    const char *copy = arena_text(arena, out.data ? (const char *)out.data : "", out.length);
-    bytes_done(&out);
-    return copy;
+    return arena_text(arena, out.data ? (const char *)out.data : "", out.length);
 }

@@ -107,24 +107,20 @@ static void write_line(struct bytes *out, const struct name *name)
 
 static void write_file(void)
 {
-    struct bytes content;
-    bytes_init(&content, DISK_SMALL_BYTES_MAX);
+    SCOPED_BYTES(content, DISK_SMALL_BYTES_MAX);
     pthread_mutex_lock(&file_lock);
     pthread_mutex_lock(&lock);
     for (uint32_t i = 0; i < RESOLVER_NAMES_MAX; i++) {
-        struct bytes line;
-        bytes_init(&line, DISK_SMALL_BYTES_MAX);
+        SCOPED_BYTES(line, DISK_SMALL_BYTES_MAX);
         if (names[i].answer.count > 0)
             write_line(&line, &names[i]);
         if (content.length + line.length <= DISK_SMALL_BYTES_MAX)
             bytes_append(&content, line.data, line.length);
-        bytes_done(&line);
     }
     pthread_mutex_unlock(&lock);
     if (file_path[0] != '\0')
         file_is_current = disk_small_write(file_path, bytes_span(&content), NULL) == ERROR_OK;
     pthread_mutex_unlock(&file_lock);
-    bytes_done(&content);
 }
 
 static void read_line(char *line)
@@ -142,9 +138,8 @@ static void read_line(char *line)
 
 void resolver_keep(const char *path)
 {
-    struct bytes content;
     char *rest = NULL;
-    bytes_init(&content, DISK_SMALL_BYTES_MAX + 1);
+    SCOPED_BYTES(content, DISK_SMALL_BYTES_MAX + 1);
     pthread_mutex_lock(&file_lock);
     snprintf(file_path, sizeof file_path, "%s", path);
     if (disk_small_read(path, &content, NULL) == ERROR_OK) {
@@ -156,7 +151,6 @@ void resolver_keep(const char *path)
         pthread_mutex_unlock(&lock);
     }
     pthread_mutex_unlock(&file_lock);
-    bytes_done(&content);
 }
 
 /* --- looking up

@@ -19,20 +19,17 @@ static bool is_list_of_texts(const json_t *value)
 
 const char *json_cell_text(const json_t *value, struct arena *arena)
 {
-    struct bytes text;
     if (value == NULL || json_is_null(value))
         return "";
     if (json_is_string(value))
         return json_string_value(value);
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     if (is_list_of_texts(value))
         for (size_t i = 0; i < json_array_size(value); i++)
             bytes_printf(&text, "%s%s", i > 0 ? ", " : "", json_string_value(json_array_get(value, i)));
     else
         CHECK(json_text(value, JSON_COMPACT | JSON_ENCODE_ANY, &text), "a JSON value that can't be written");
-    const char *cell = text.length > 0 ? arena_text(arena, (const char *)text.data, text.length) : "";
-    bytes_done(&text);
-    return cell;
+    return text.length > 0 ? arena_text(arena, (const char *)text.data, text.length) : "";
 }
 
 bool json_contains(json_t *json, const char *wanted, struct arena *arena)

@@ -83,13 +83,10 @@ static void mend_text(const char *at, const char *end, struct bytes *out)
 enum error_code json_parse_leniently(struct span text, struct json_t **out, struct error *error)
 {
     struct error strict = {0};
-    struct bytes mended;
     if (json_parse(text, out, &strict) == ERROR_OK)
         return ERROR_OK;
-    bytes_init(&mended, 0);
+    SCOPED_BYTES(mended, 0);
     if (text.bytes > 0)
         mend_text(text.data, (const char *)text.data + text.bytes, &mended);
-    const enum error_code code = json_parse(bytes_span(&mended), out, error);
-    bytes_done(&mended);
-    return code;
+    return json_parse(bytes_span(&mended), out, error);
 }

@@ -70,8 +70,7 @@ static void append_number(struct bytes *out, const char *text, size_t length)
 
 static void shorten(struct bytes *out, size_t from)
 {
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     bytes_append(&text, out->data + from, out->length - from);
     out->length = from;
     const char *at = (const char *)text.data, *end = at + text.length;
@@ -91,7 +90,6 @@ static void shorten(struct bytes *out, size_t from)
         bytes_append(out, at, (size_t)(next - at));
         at = next;
     }
-    bytes_done(&text);
 }
 
 #define VALUE_BYTES  48u  /* of a text, a number, or a member beside its name */

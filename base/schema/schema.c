@@ -59,10 +59,9 @@ void schema_path_write(const struct schema_path *path, struct bytes *out)
 enum error_code schema_fail(const struct schema_context *context, const struct schema_path *path,
                             const char *format, ...)
 {
-    struct bytes where;
     if (context->error == NULL)
         return context->code; /* somebody only asks whether it fits */
-    bytes_init(&where, 0);
+    SCOPED_BYTES(where, 0);
     if (context->root != NULL)
         bytes_append_text(&where, context->root);
     schema_path_write(path, &where);
@@ -72,7 +71,6 @@ enum error_code schema_fail(const struct schema_context *context, const struct s
     va_end(arguments);
     if (where.length != 0)
         error_prefix(context->error, "%.*s", (int)where.length, (const char *)where.data);
-    bytes_done(&where);
     return context->code;
 }
 

@@ -101,13 +101,11 @@ static enum error_code fault_told(const struct schema_context *context, const st
     struct schema_faults *faults = context->faults;
     if (code != ERROR_INVALID || faults->count == SCHEMA_FAULTS_MAX)
         return code;
-    struct bytes where;
-    bytes_init(&where, 0);
+    SCOPED_BYTES(where, 0);
     schema_path_write(path, &where);
     bytes_append(&where, "", 1);
     faults->count++;
     faults->tell(faults->context, (const char *)where.data, context->error->message);
-    bytes_done(&where);
     return ERROR_OK;
 }
 
@@ -208,16 +206,12 @@ static enum error_code enum_unknown(const struct schema_context *context, const 
                                     const struct field *field, struct span text)
 {
     char quoted[SCHEMA_QUOTE_BYTES + 4];
-    struct bytes names;
-    bytes_init(&names, 0);
+    SCOPED_BYTES(names, 0);
     for (uint32_t i = 0; i < field->names_count; i++)
         if (field->names[i] != NULL && field->names[i][0] != '\0')
             bytes_printf(&names, "%s%s", names.length == 0 ? "" : ", ", field->names[i]);
-    const enum error_code code =
-        schema_fail(context, path, "\"%s\" isn't one of %.*s", schema_quote(text, quoted), (int)names.length,
-                    names.length == 0 ? "" : (const char *)names.data);
-    bytes_done(&names);
-    return code;
+    return schema_fail(context, path, "\"%s\" isn't one of %.*s", schema_quote(text, quoted),
+                       (int)names.length, names.length == 0 ? "" : (const char *)names.data);
 }
 
 static enum error_code enum_from_json(const struct schema_context *context, const struct schema_path *path,
@@ -261,9 +255,8 @@ static enum error_code value_field_from_json(const struct schema_context *contex
                                              const struct schema_path *path, const struct field *field,
                                              const json_t *json, struct span *out)
 {
-    struct bytes packed;
     struct error inner;
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     enum error_code code = value_from_json(json, &packed, &inner);
     if (code != ERROR_OK)
         code = schema_fail(context, path, "%s", inner.message);
@@ -276,7 +269,6 @@ static enum error_code value_field_from_json(const struct schema_context *contex
         else
             *out = span_of(copy, packed.length);
     }
-    bytes_done(&packed);
     return code;
 }
 
@@ -496,14 +488,12 @@ static enum error_code refuse_unknown(const struct schema_context *context, cons
     {
         if (field_known(schema, key))
             continue;
-        struct bytes known;
-        bytes_init(&known, 0);
+        SCOPED_BYTES(known, 0);
         tell_known(schema, key, &known);
         char quoted[SCHEMA_QUOTE_BYTES + 4];
         const struct schema_path here = {path, schema_quote(span_text(key), quoted), 0};
         const enum error_code code =
             schema_fail(context, &here, "unknown field; %.*s", (int)known.length, (const char *)known.data);
-        bytes_done(&known);
         if (fault_told(context, &here, code) != ERROR_OK)
             return code;
     }

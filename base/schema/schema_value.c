@@ -362,18 +362,15 @@ static const char *member_as_text(struct span value, struct arena *arena)
 {
     struct reader reader = reader_of(value);
     struct token token;
-    struct bytes line;
     const bool any = reader_next(&reader, &token);
     if (any && token.kind == TOKEN_NIL)
         return NULL;
     if (any && token.kind == TOKEN_TEXT)
         return arena_text(arena, token.payload.data, token.payload.bytes);
-    bytes_init(&line, 0);
+    SCOPED_BYTES(line, 0);
     const bool told = value_to_line(value, &line);
     CHECK(told, "a checked value of %zu bytes has no text", value.bytes);
-    const char *text = arena_text(arena, (const char *)line.data, line.length);
-    bytes_done(&line);
-    return text;
+    return arena_text(arena, (const char *)line.data, line.length);
 }
 
 bool value_pairs(struct span map, struct arena *arena, struct field_pair **out, size_t *count)

@@ -420,9 +420,8 @@ static enum error_code ask_write(struct sim *self, struct client *client, uint32
     struct operation *operation = &self->operations[client->operation];
     struct consensus *consensus = self->cluster->nodes[node].consensus;
     struct error error = {0};
-    struct bytes command;
 
-    bytes_init(&command, 0);
+    SCOPED_BYTES(command, 0);
     encode(self, client->operation, consensus_time_ms(consensus), &command);
     operation->open++;
     operation->attempts++;
@@ -430,7 +429,6 @@ static enum error_code ask_write(struct sim *self, struct client *client, uint32
         consensus_propose(consensus, command.data, command.length, written, attempt, &error);
     if (code != ERROR_OK)
         operation->open--;
-    bytes_done(&command);
     return code;
 }
 

@@ -488,12 +488,11 @@ static bool contradict(void *context, uint64_t from, uint64_t to, struct span *p
 {
     struct forger *forger = context;
     struct message message;
-    struct arena arena;
     struct entry entry = {.index = forger->index, .type = ENTRY_COMMAND, .data = span_text("something else")};
 
     if (from != forger->leader || to != forger->victim || forger->forged.length > 0)
         return true;
-    arena_init(&arena, MESSAGE_ARENA_BYTES);
+    SCOPED_ARENA(arena, MESSAGE_ARENA_BYTES);
     if (message_decode(*payload, &arena, &message, NULL) == ERROR_OK && message.kind == MESSAGE_APPEND) {
         entry.term = message.term;
         message.append.prev_index = forger->index - 1;
@@ -503,7 +502,6 @@ static bool contradict(void *context, uint64_t from, uint64_t to, struct span *p
         message_encode(&message, &forger->forged);
         *payload = bytes_span(&forger->forged);
     }
-    arena_done(&arena);
     return true;
 }
 

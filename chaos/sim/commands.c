@@ -15,16 +15,14 @@ void sim_command(const char *name, const char *request_id, const char *principal
     const struct command_type *type = command_by_name(name);
     struct error error = {0};
     json_t *parsed = NULL;
-    struct arena arena;
 
     CHECK(type != NULL, "no command is called %s", name);
     CHECK(json_parse(span_text(json), &parsed, &error) == ERROR_OK, "%s: %s", json, error.message);
-    arena_init(&arena, COMMAND_ARENA_BYTES);
+    SCOPED_ARENA(arena, COMMAND_ARENA_BYTES);
     void *body = arena_new(&arena, type->schema->bytes);
     CHECK(schema_from_json(type->schema, parsed, &arena, body, &error) == ERROR_OK, "%s: %s", json,
           error.message);
     CHECK(command_encode(type, request_id, principal, wall_ms, body, out, &error) == ERROR_OK, "%s: %s", json,
           error.message);
-    arena_done(&arena);
     json_decref(parsed);
 }

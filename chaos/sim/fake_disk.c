@@ -524,10 +524,9 @@ static void note_name(struct bytes *names, const char *path, const char *folder)
 enum error_code disk_list(const char *folder, void (*visit)(void *context, const char *name), void *context,
                           struct error *error)
 {
-    struct bytes names;
     char *rest = NULL;
     (void)error;
-    bytes_init(&names, 0);
+    SCOPED_BYTES(names, 0);
     for (const struct fake_store *store = stores; store; store = store->next)
         if (store->exists)
             note_name(&names, store->path, folder);
@@ -536,7 +535,6 @@ enum error_code disk_list(const char *folder, void (*visit)(void *context, const
     bytes_append(&names, "", 1);
     for (const char *name = strtok_r((char *)names.data, "/", &rest); name; name = strtok_r(NULL, "/", &rest))
         visit(context, name);
-    bytes_done(&names);
     return ERROR_OK;
 }
 

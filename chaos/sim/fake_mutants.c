@@ -45,13 +45,11 @@ static const struct schema promise_schema = SCHEMA("log identity", struct promis
 /* The record without its vote. */
 static struct fake_blob *without_vote(struct span value)
 {
-    struct arena arena;
     struct promise promise = {0};
     struct error error;
-    struct bytes packed;
 
-    arena_init(&arena, PROMISE_MEMORY);
-    bytes_init(&packed, 0);
+    SCOPED_ARENA(arena, PROMISE_MEMORY);
+    SCOPED_BYTES(packed, 0);
     bytes_extend(&packed, 4);
     const enum error_code code = schema_unpack(
         &promise_schema, span_of((const uint8_t *)value.data + 4, value.bytes - 4), &arena, &promise, &error);
@@ -59,10 +57,7 @@ static struct fake_blob *without_vote(struct span value)
     promise.vote = 0;
     schema_pack(&promise_schema, &promise, &packed);
     put_u32(packed.data, crc32c(crc32c(0, "m", 1), packed.data + 4, packed.length - 4));
-    struct fake_blob *blob = fake_blob_new(bytes_span(&packed));
-    bytes_done(&packed);
-    arena_done(&arena);
-    return blob;
+    return fake_blob_new(bytes_span(&packed));
 }
 
 static void forget_vote(struct fake_table *table)

@@ -214,18 +214,16 @@ static void clock_told(void *context, const struct result *result, const struct 
 static void tell_clock(struct sim *self, uint32_t node)
 {
     struct consensus *consensus = self->cluster->nodes[node].consensus;
-    struct bytes command;
     char json[60];
     int64_t ahead_ms = 0;
 
     if (self->telling_clock || !consensus_clock_parted(consensus, &ahead_ms))
         return;
-    bytes_init(&command, 0);
+    SCOPED_BYTES(command, 0);
     snprintf(json, sizeof json, "{\"ahead_ms\": %" PRId64 "}", ahead_ms);
     sim_command("clock.set", "", "system", consensus_time_ms(consensus), json, &command);
     self->telling_clock =
         consensus_propose(consensus, command.data, command.length, clock_told, self, NULL) == ERROR_OK;
-    bytes_done(&command);
     sim_note(self, "clocks-set", node, (uint64_t)ahead_ms, 0);
 }
 

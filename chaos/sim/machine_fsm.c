@@ -313,12 +313,10 @@ static enum error_code spoil_copy(const char *path, struct error *error)
     } else {
         struct kv_iterator *flags = kv_iterate(kv, NULL, span_text("f"), span_text("g"), false);
         if (kv_iterator_next(flags, &key, &value) && value.bytes > 0) {
-            struct bytes flipped;
-            bytes_init(&flipped, 0);
+            SCOPED_BYTES(flipped, 0);
             bytes_append(&flipped, value.data, value.bytes);
             flipped.data[flipped.length - 1] ^= 1;
             kv_batch_put(batch, key, bytes_span(&flipped));
-            bytes_done(&flipped);
         }
         code = kv_iterator_close(flags, error);
     }

@@ -52,15 +52,13 @@ static bool read_view(struct view *view, uint32_t target, struct arena *arena, s
 bool read_register(struct sim *self, uint32_t node, uint32_t target, uint64_t *index, struct value *out)
 {
     struct view *view = view_open(cluster_fsm_of(&self->cluster->nodes[node]));
-    struct arena arena;
     struct error error = {0};
 
-    arena_init(&arena, READ_ARENA_BYTES);
+    SCOPED_ARENA(arena, READ_ARENA_BYTES);
     bool found = read_view(view, target, &arena, out);
     *index = view_index(view);
     if (view_result(view, &error) != ERROR_OK)
         *index = UINT64_MAX; /* an error is an answer, too: nothing was served */
-    arena_done(&arena);
     view_close(view);
     return found;
 }

@@ -47,12 +47,10 @@ static void make_record(struct sim *self, uint32_t node, struct bytes *out)
 static void force(struct sim *self, uint32_t node)
 {
     struct error error = {0};
-    struct bytes record;
 
-    bytes_init(&record, 0);
+    SCOPED_BYTES(record, 0);
     make_record(self, node, &record);
     const enum error_code code = cluster_force(self->cluster, node, bytes_span(&record), &error);
-    bytes_done(&record);
     sim_note(self, "forced", node, code, self->cluster->generation);
     if (code != ERROR_OK)
         sim_fail(self, "recovery", "node %u can't be forced: %s", node, error.message);

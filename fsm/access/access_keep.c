@@ -202,10 +202,9 @@ enum error_code fsm_revoke_people(struct fsm *self, struct error *error)
     const struct store_key all = store_key1('C', span_of(NULL, 0));
     struct store *store = fsm_store(self);
     struct kv_batch *batch = kv_batch_new();
-    struct arena arena;
+    SCOPED_ARENA(arena, ARENA_BYTES);
     struct store_op op;
     struct token_walk walk = {.view = view_open(self), .apply = {.store = store, .arena = &arena}};
-    arena_init(&arena, ARENA_BYTES);
     store_begin(store);
     store_entry_begin(store);
     view_scan(walk.view, &all, false, revoke_visit, &walk);
@@ -222,7 +221,6 @@ enum error_code fsm_revoke_people(struct fsm *self, struct error *error)
     if (code == ERROR_OK)
         code = kv_write(store_kv(store), batch, (struct kv_write_options){0}, error);
     kv_batch_free(batch);
-    arena_done(&arena);
     return code == ERROR_OK ? fsm_flush(self, error) : code;
 }
 
@@ -231,10 +229,8 @@ enum error_code fsm_revoke_people(struct fsm *self, struct error *error)
 bool fsm_access_depends_on(struct span command)
 {
     struct command_header header;
-    struct arena arena;
     struct error ignored = {0};
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     const bool known = command_inspect(command, &arena, &header, &ignored) == ERROR_OK;
-    arena_done(&arena);
     return known && command_by_type(header.type)->governs_access;
 }

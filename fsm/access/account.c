@@ -35,12 +35,9 @@ static const char *read_binding(struct reader reader, struct arena *arena, const
                                 enum side side, const char *text)
 {
     const struct store_key key = binding_key(arena, issuer, side, text);
-    struct bytes value;
-    bytes_init(&value, 0);
-    const char *found =
-        reader_get(reader, &key, &value) ? arena_text(arena, (const char *)value.data, value.length) : NULL;
-    bytes_done(&value);
-    return found;
+    SCOPED_BYTES(value, 0);
+    return reader_get(reader, &key, &value) ? arena_text(arena, (const char *)value.data, value.length)
+                                            : NULL;
 }
 
 const char *account_find_conflict(struct reader reader, struct arena *arena, const struct issuer *issuer,

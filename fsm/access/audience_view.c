@@ -41,14 +41,11 @@ bool audience_sees_scope(struct view *view, const char *artifact, const struct f
 const char *audience_describe(struct view *view, struct arena *arena)
 {
     const struct audience *self = read_audience(view);
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     bytes_printf(&text, "%d %d", self->sees_all, self->reads_trail);
     for (size_t i = 0; i < self->limits.count; i++)
         bytes_printf(&text, " %zu %s", strlen(self->limits.texts[i]), self->limits.texts[i]);
-    const char *description = arena_text(arena, (const char *)text.data, text.length);
-    bytes_done(&text);
-    return description;
+    return arena_text(arena, (const char *)text.data, text.length);
 }
 
 /* --- what --- */

@@ -375,9 +375,8 @@ static bool may_revoke(struct apply *apply, const struct credential_found *found
 static const char *issued_with(struct apply *apply, const struct credential_found *revoked)
 {
     char id[CREDENTIAL_ID_BYTES];
-    struct bytes names;
     uint32_t count = 0;
-    bytes_init(&names, 0);
+    SCOPED_BYTES(names, 0);
     for (; revoked && count <= ISSUED_NAMED; revoked = revoked->next) {
         credential_id(revoked->digest, id);
         for (const struct credential_found *found =
@@ -390,9 +389,7 @@ static const char *issued_with(struct apply *apply, const struct credential_foun
                 bytes_printf(&names, "%s%s (%s)", count > 1 ? ", " : "", found->credential.principal, id);
         }
     }
-    const char *text = count > 0 ? arena_text(apply->arena, (const char *)names.data, names.length) : NULL;
-    bytes_done(&names);
-    return text;
+    return count > 0 ? arena_text(apply->arena, (const char *)names.data, names.length) : NULL;
 }
 
 static struct credential_found *credentials_of_person(struct apply *apply, const char *name)

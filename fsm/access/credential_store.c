@@ -358,14 +358,12 @@ uint64_t credentials_ending(struct reader reader, enum credential_room room)
     const uint64_t now_ms = store_wall_ms(meta, meta->time_ms);
     const struct store_key first = end_key(room, now_ms + 1),
                            limit = end_key(room, now_ms + CREDENTIAL_NOTICE_MS + 1);
-    struct arena arena;
+    SCOPED_ARENA(arena, ENDING_COUNTED * ONE_ARENA_BYTES);
     struct search search = {.reader = reader, .arena = &arena, .count_max = ENDING_COUNTED};
     uint64_t count = 0;
-    arena_init(&arena, ENDING_COUNTED * ONE_ARENA_BYTES);
     reader_scan_range(reader, &first, &limit, search_visit, &search);
     for (const struct credential_found *found = search.found; found; found = found->next)
         count += notice_ms(&found->credential) != 0 && notice_ms(&found->credential) <= now_ms;
-    arena_done(&arena);
     return count;
 }
 

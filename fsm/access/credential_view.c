@@ -85,8 +85,7 @@ enum error_code view_issuer_keys(struct view *self, const char *name, struct jso
 {
     struct issuer issuer;
     struct issuer_keys keys = {0};
-    struct arena arena;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     if (name_valid(name) && issuer_read(view_reader(self), name, &arena, &issuer))
         keys = issuer_keys_read(view_reader(self), &arena, &issuer);
     else
@@ -94,7 +93,6 @@ enum error_code view_issuer_keys(struct view *self, const char *name, struct jso
     const enum error_code code = view_result(self, error);
     if (code == ERROR_OK)
         *out = schema_to_json(&issuer_keys_schema, &keys);
-    arena_done(&arena);
     return code;
 }
 
@@ -114,10 +112,9 @@ static bool wants_successor(struct reader reader, const struct credential *self)
 bool view_proves(struct view *self, const uint8_t digest[DIGEST_BYTES], struct proof *out, struct error *why)
 {
     const struct reader reader = view_reader(self);
-    struct arena arena;
     struct credential found;
     const char *sentence;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     const bool proven = credential_find(reader, &arena, span_of(digest, DIGEST_BYTES), &found, &sentence);
     if (proven) {
         *out = (struct proof){.session = found.kind == CREDENTIAL_SESSION,
@@ -129,6 +126,5 @@ bool view_proves(struct view *self, const uint8_t digest[DIGEST_BYTES], struct p
     } else if (view_result(self, why) == ERROR_OK) { /* what can't be read says nothing */
         (void)error_set(why, ERROR_DENIED, "%s", sentence);
     }
-    arena_done(&arena);
     return proven;
 }

@@ -85,10 +85,8 @@ uint64_t invitation_series(struct reader reader)
 {
     const struct store_key key = series_key();
     struct series series = {0};
-    struct arena arena;
-    arena_init(&arena, 4096);
+    SCOPED_ARENA(arena, 4096);
     const bool found = reader_get_record(reader, &key, &series_schema, &arena, &series);
-    arena_done(&arena);
     return found ? series.number : 0;
 }
 

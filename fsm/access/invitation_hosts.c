@@ -240,16 +240,14 @@ static bool next_notice_visit(void *context, struct span key, struct span value)
 {
     struct next_notice *next = context;
     struct host_invitation one;
-    struct arena arena;
     (void)key;
-    arena_init(&arena, ONE_ARENA_BYTES);
+    SCOPED_ARENA(arena, ONE_ARENA_BYTES);
     const bool is_read = reader_unpack(next->reader, &host_invitation_schema, value, &arena, &one);
     const uint64_t due_ms = is_read ? find_due_ms(next, &one) : 0;
     if (due_ms != 0 && (next->due_ms == 0 || due_ms < next->due_ms)) {
         next->due_ms = due_ms;
         (void)text_print(next->id, sizeof next->id, "%s", one.terms.invitation);
     }
-    arena_done(&arena);
     return is_read;
 }
 
@@ -525,15 +523,13 @@ const struct schema host_joined_shape = SHAPE("host joined", joined_fields);
 
 static void answer_terms(struct bytes *answer, const struct host_terms *terms)
 {
-    struct bytes labels;
-    bytes_init(&labels, 0);
+    SCOPED_BYTES(labels, 0);
     value_map(&labels, (uint32_t)terms->label_count);
     for (size_t i = 0; i < terms->label_count; i++)
         value_text(&labels, terms->labels[i].key, terms->labels[i].value);
     value_map(answer, 2);
     value_text(answer, "invitation_id", terms->invitation);
     value_packed(answer, "labels", bytes_span(&labels));
-    bytes_done(&labels);
 }
 
 static void join_host(struct apply *apply, const void *data)

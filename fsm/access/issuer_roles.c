@@ -19,9 +19,8 @@ static bool gather_holder(void *context, struct span key, struct span value)
 {
     struct search *self = context;
     struct role_holder record;
-    struct arena one;
     (void)key;
-    arena_init(&one, HOLDER_ARENA_BYTES);
+    SCOPED_ARENA(one, HOLDER_ARENA_BYTES);
     const bool is_read = reader_unpack(self->reader, &role_holder_schema, value, &one, &record);
     if (is_read) {
         struct holder *holder = arena_new(self->arena, sizeof *holder);
@@ -30,7 +29,6 @@ static bool gather_holder(void *context, struct span key, struct span value)
                             role_holder_all_roles(&record)};
         self->found = holder;
     }
-    arena_done(&one);
     return is_read;
 }
 

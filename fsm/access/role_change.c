@@ -105,15 +105,12 @@ static bool is_admin(const struct role_holder *holder)
 /** With a valid token or certificate, or with an account that an issuer has logged in before. */
 static bool can_log_in(struct reader reader, const char *principal)
 {
-    struct arena arena;
-    arena_init(&arena, APPLY_PART_BYTES);
+    SCOPED_ARENA(arena, APPLY_PART_BYTES);
     const struct credential_found *found = credentials_of(reader, &arena, principal);
     while (found != NULL &&
            (found->credential.kind == CREDENTIAL_SESSION || !credential_is_good(reader, &found->credential)))
         found = found->next;
-    const bool can = found != NULL || account_is_bound(reader, &arena, principal);
-    arena_done(&arena);
-    return can;
+    return found != NULL || account_is_bound(reader, &arena, principal);
 }
 
 static bool admins_visit(void *context, struct span key, struct span value)

@@ -109,19 +109,16 @@ static void add_holder(struct reader reader, struct arena *arena, const char *na
 /* One command may ask this for every holder, so it keeps no memory. */
 bool blocked_in_other_spelling(struct reader reader, const char *principal)
 {
-    struct arena names, one;
     struct role_holder holder;
     bool blocked = false;
-    arena_init(&names, SPELLINGS_BYTES);
-    arena_init(&one, HOLDER_ARENA_BYTES);
+    SCOPED_ARENA(names, SPELLINGS_BYTES);
+    SCOPED_ARENA(one, HOLDER_ARENA_BYTES);
     for (const struct spelling *other = spellings_under(reader, &names, 'g', principal)->next;
          other && !blocked; other = other->next) {
         blocked =
             role_holder_read(reader, other->name, &one, &holder) && holder.roles & ROLE_BIT(ROLE_BLOCKED);
         arena_clear(&one);
     }
-    arena_done(&one);
-    arena_done(&names);
     return blocked;
 }
 

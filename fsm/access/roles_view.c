@@ -52,10 +52,9 @@ enum access_verdict view_judge(struct view *self, const struct access_question *
 {
     const struct reader reader = view_reader(self);
     const char *sentence = REVOKED;
-    struct arena arena;
     struct rights rights;
     enum access_verdict verdict = ACCESS_BARRED;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     const bool proven = rights_read(reader, &arena, question->principal, question->credential, &rights);
     if (proven && !rights_permit(reader, &arena, &rights, question->permission, &sentence))
         verdict = rights.roles & ROLE_BIT(ROLE_BLOCKED) ? ACCESS_BARRED : ACCESS_NO_ROLE;
@@ -67,7 +66,6 @@ enum access_verdict view_judge(struct view *self, const struct access_question *
         verdict = ACCESS_BARRED;
     if (verdict < ACCESS_FOR_PARTS)
         deny(self, sentence, why);
-    arena_done(&arena);
     return verdict;
 }
 
@@ -84,16 +82,14 @@ bool view_covers(struct view *self, const char *principal, const char *credentia
 {
     const struct reader reader = view_reader(self);
     const char *sentence = REVOKED;
-    struct arena arena;
     struct rights rights;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     const bool covered = rights_read(reader, &arena, principal, credential, &rights) &&
                          rights_permit(reader, &arena, &rights, command->permission, &sentence) &&
                          rights_cover(reader, &arena, &rights, command, body, &sentence) &&
                          view_result(self, why) == ERROR_OK;
     if (!covered)
         deny(self, sentence, why);
-    arena_done(&arena);
     return covered;
 }
 
@@ -108,10 +104,9 @@ static bool note_loser(void *context, struct span key, struct span value)
     const struct reader reader = view_reader(self->view);
     const uint64_t unaffected = ROLE_BIT(ROLE_OPERATOR) | ROLE_BIT(ROLE_ADMIN) | ROLE_BIT(ROLE_BLOCKED);
     struct credential token;
-    struct arena arena;
     const char *why;
     (void)key;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     const bool is_read = view_unpack(self->view, &credential_schema, value, &arena, &token);
     if (is_read && !principal_is_host(token.principal) && credential_is_good(reader, &token)) {
         const struct rights rights = rights_of(reader, &arena, token.principal, &token);
@@ -119,7 +114,6 @@ static bool note_loser(void *context, struct span key, struct span value)
             !break_glass_bars(reader, &arena, &rights, &break_glass_begin_command, NULL, &why))
             json_object_set_new(self->names, token.principal, json_true());
     }
-    arena_done(&arena);
     return is_read;
 }
 
@@ -177,8 +171,7 @@ enum error_code view_whoami(struct view *self, const char *principal, const char
     const bool enforced = reader_meta(reader)->role_holder_count > 0;
     char end[TIME_TEXT_BYTES];
     struct credential proof;
-    struct arena arena;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     const bool on_record = credential_holds(reader, &arena, credential, principal, &proof);
     const struct rights rights = rights_of(reader, &arena, principal, on_record ? &proof : NULL);
     const enum error_code code = view_result(self, error);
@@ -190,6 +183,5 @@ enum error_code view_whoami(struct view *self, const char *principal, const char
         time_format(credential_end_ms(reader, &proof), end);
         json_object_set_new(*out, "expires_at", json_string(end));
     }
-    arena_done(&arena);
     return code;
 }

@@ -257,17 +257,15 @@ static const char *others_beyond(const struct touch *self, const char *const *pl
 {
     const char *beyond = NULL;
     for (size_t i = 0; i < count && beyond == NULL; i++) {
-        struct arena one;
         struct plan plan;
         struct touch other = *self;
-        arena_init(&one, 2 * PLAN_ARENA_BYTES);
+        SCOPED_ARENA(one, 2 * PLAN_ARENA_BYTES);
         other.arena = &one;
         if (name_valid(plan_ids[i]) && plan_read_alone(self->reader, plan_ids[i], &one, &plan) &&
             (undo == 0 || plan.budget.undo == undo))
             beyond = plan_beyond(&other, plan_ids[i]);
         if (beyond != NULL)
             beyond = arena_printf(self->arena, "%s (plan %s)", beyond, plan_ids[i]);
-        arena_done(&one);
     }
     return beyond;
 }

@@ -118,9 +118,8 @@ static void list_released(struct view *view, struct listing *self)
 static json_t *newest_json(struct view *view, const char *artifact, struct attention_time *time)
 {
     json_t *json = json_null();
-    struct arena arena;
     struct plan plan;
-    arena_init(&arena, 2 * PLAN_ARENA_BYTES);
+    SCOPED_ARENA(arena, 2 * PLAN_ARENA_BYTES);
     const char *plan_id = plan_newest(view_reader(view), artifact, &arena);
     if (plan_id != NULL && plan_read(view_reader(view), plan_id, &arena, &plan)) {
         const struct finding finding = release_find(view, &plan, time, &arena);
@@ -131,7 +130,6 @@ static json_t *newest_json(struct view *view, const char *artifact, struct atten
             rank == RANK_NONE ? NULL : attention_rank_names[rank], "text", finding_row(&finding, &arena).text,
             "at", json_of_time(plan.updated_ms), "pending", pending_in_plan(view_reader(view), &plan));
     }
-    arena_done(&arena);
     return json;
 }
 
@@ -185,8 +183,7 @@ enum error_code view_artifacts(struct view *view, const struct page *page, struc
     if (page->cursor != NULL &&
         (strncmp(page->cursor, CURSOR_HEAD, head) != 0 || !name_valid(page->cursor + head)))
         return error_set(error, ERROR_INVALID, "cursor: must come from an earlier answer of this list");
-    struct arena arena;
-    arena_init(&arena, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(arena, PLAN_ARENA_BYTES);
     struct listing listing = {.view = view,
                               .environments = environments_read(view_reader(view), &arena),
                               .after = page->cursor == NULL ? "" : page->cursor + head,
@@ -199,7 +196,6 @@ enum error_code view_artifacts(struct view *view, const struct page *page, struc
     for (uint32_t i = 0; i < listing.count; i++)
         artifact_free(listing.all[i]);
     free(listing.all);
-    arena_done(&arena);
     return view_answer(view, json, out, error);
 }
 

@@ -49,8 +49,7 @@ struct attention_survey {
 static json_t *row_json(const struct finding *finding)
 {
     const struct condition_rule *rule = condition_rule(finding->condition);
-    struct arena arena;
-    arena_init(&arena, SCRATCH_BYTES);
+    SCOPED_ARENA(arena, SCRATCH_BYTES);
     const struct attention_row row = finding_row(finding, &arena);
     json_t *json =
         json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:o, s:b}", "id", row.id, "condition", rule->name, "rank",
@@ -67,7 +66,6 @@ static json_t *row_json(const struct finding *finding)
     finding_put_remedies(finding, json);
     settings_undo_put(&finding->undo_settings, json);
     CHECK(json != NULL, "row %s has no JSON form", row.id);
-    arena_done(&arena);
     return json;
 }
 
@@ -88,12 +86,10 @@ static bool stands_before(const struct finding *finding, const struct kept_row *
 
 static void name_release(struct attention_survey *self, const struct finding *finding)
 {
-    struct arena arena;
-    arena_init(&arena, SCRATCH_BYTES);
+    SCOPED_ARENA(arena, SCRATCH_BYTES);
     const struct attention_row row = finding_row(finding, &arena);
     json_array_append_new(self->releases, json_pack("{s:s, s:s, s:s, s:s*}", "id", row.id, "subject",
                                                     row.subject, "text", row.text, "waits", finding->turn));
-    arena_done(&arena);
 }
 
 static void keep_finding(void *context, const struct finding *finding)
@@ -250,8 +246,7 @@ json_t *attention_json(const struct attention_survey *survey, const struct atten
                        uint64_t now_ms)
 {
     struct attention_survey *self = survey_copy(survey);
-    struct arena arena;
-    arena_init(&arena, SCRATCH_BYTES);
+    SCOPED_ARENA(arena, SCRATCH_BYTES);
     cluster_find_seen(cluster, keep_unless_known, self);
     struct finding due;
     if (cluster_find_due_drill(survey->drill_passed_ms, cluster->drill_every_ms, now_ms, &arena, &due))
@@ -286,7 +281,6 @@ json_t *attention_json(const struct attention_survey *survey, const struct atten
     if (self->lacks != NULL)
         json_object_set_new(json, "lacks", json_string(self->lacks));
     json_object_set_new(json, "pending", json_boolean(self->is_pending));
-    arena_done(&arena);
     attention_survey_free(self);
     return json;
 }
@@ -317,10 +311,9 @@ const char *attention_sentence(struct view *view, const struct audit_record *rec
 {
     const char *sentence = NULL;
     struct finding finding;
-    struct arena scratch;
     if (version_same(record->event_name, EVENT_HOST_WORKER_ENDING))
         return fleet_name_suspects(view, &(struct attention_time){now_ms, UINT64_MAX}, arena);
-    arena_init(&scratch, SCRATCH_BYTES);
+    SCOPED_ARENA(scratch, SCRATCH_BYTES);
     struct view_filter *before = view_filter(view);
     struct audience any_target = {0};
     audience_attach(&any_target, view);
@@ -330,7 +323,6 @@ const char *attention_sentence(struct view *view, const struct audit_record *rec
                                 row.detail);
     }
     view_set_filter(view, before);
-    arena_done(&scratch);
     return sentence;
 }
 

@@ -115,8 +115,7 @@ void census_take(struct view *view, const struct attention_cluster *cluster, uin
                  struct bytes *out)
 {
     struct error error = {0};
-    struct arena arena;
-    arena_init(&arena, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(arena, PLAN_LINEUP_BYTES);
     struct census self = {.view = view,
 
                           .question = {.now_ms = now_ms, .cluster = cluster},
@@ -130,5 +129,4 @@ void census_take(struct view *view, const struct attention_cluster *cluster, uin
     if (view_audit(view, &(struct audit_filter){.event_type = EVENT_MONITOR_DECISION}, false, 0, add_decision,
                    &self, &error) != ERROR_OK)
         view_fail(view, error.code, "%s", error.message);
-    arena_done(&arena);
 }

@@ -73,13 +73,11 @@ static bool visit_active_switch(void *context, struct span key, struct span valu
 {
     const struct finding_walk *walk = context;
     struct finding finding;
-    struct arena one;
     (void)value;
-    arena_init(&one, SCRATCH_BYTES);
+    SCOPED_ARENA(one, SCRATCH_BYTES);
     if (switch_find(walk->view, arena_text(&one, (const char *)key.data + 1, key.bytes - 1), walk->time, &one,
                     &finding))
         walk->found(walk->context, &finding);
-    arena_done(&one);
     return true;
 }
 
@@ -158,8 +156,7 @@ static struct finding unreadable_finding(enum condition condition, const char *i
 void cluster_find_unreadable_issuers(struct view *view, finding_fn *found, void *context)
 {
     struct issuer all[ISSUERS_MAX];
-    struct arena arena;
-    arena_init(&arena, SCRATCH_BYTES);
+    SCOPED_ARENA(arena, SCRATCH_BYTES);
     const uint32_t count = issuers_read(view_reader(view), &arena, all);
     for (struct issuer *one = all; one < all + count; one++) {
         if (issuer_open(view, one, &arena))
@@ -171,7 +168,6 @@ void cluster_find_unreadable_issuers(struct view *view, finding_fn *found, void 
                                "shows: autonomy access issuer list");
         found(context, &finding);
     }
-    arena_done(&arena);
 }
 
 /* With all its settings, since the command replaces them. */
@@ -190,8 +186,7 @@ static const char *spell_target(const struct alert_target *target, struct arena 
 void cluster_find_unreadable_targets(struct view *view, finding_fn *found, void *context)
 {
     struct alert_target all[ALERT_TARGETS_MAX];
-    struct arena arena;
-    arena_init(&arena, SCRATCH_BYTES);
+    SCOPED_ARENA(arena, SCRATCH_BYTES);
     const uint32_t count = alert_targets(view_reader(view), &arena, all);
     for (struct alert_target *one = all; one < all + count; one++) {
         if (alert_target_open(view, one, &arena))
@@ -201,7 +196,6 @@ void cluster_find_unreadable_targets(struct view *view, finding_fn *found, void 
                                arena_printf(&arena, "Alert target %s", one->name), spell_target(one, &arena));
         found(context, &finding);
     }
-    arena_done(&arena);
 }
 
 /* --- policies --- */
@@ -209,14 +203,12 @@ void cluster_find_unreadable_targets(struct view *view, finding_fn *found, void 
 static void report_policy_gap(void *context, const char *name, const char *gap)
 {
     const struct finding_walk *walk = context;
-    struct arena one;
-    arena_init(&one, SCRATCH_BYTES);
+    SCOPED_ARENA(one, SCRATCH_BYTES);
     walk->found(walk->context,
                 &(struct finding){.condition = POLICY_COVERS_NOTHING,
                                   .id = arena_printf(&one, "policy/%016" PRIx64, span_hash(span_text(name))),
                                   .subject = arena_printf(&one, "Policy %s", name),
                                   .why = words_sentence(gap, &one)});
-    arena_done(&one);
 }
 
 /* --- the cluster, as the state has it --- */
@@ -226,9 +218,8 @@ static bool visit_repair(void *context, struct span key, struct span value)
     const struct finding_walk *walk = context;
     struct repair_record repair;
     struct member member;
-    struct arena one;
     (void)key;
-    arena_init(&one, SCRATCH_BYTES);
+    SCOPED_ARENA(one, SCRATCH_BYTES);
     if (view_unpack(walk->view, &repair_record_schema, value, &one, &repair) && repair.is_repeat &&
         time_is_before(walk->time, repair.at_ms + REPAIR_SHOWN_MS) &&
         member_get(view_reader(walk->view), repair.node_id, &one, &member) &&
@@ -239,7 +230,6 @@ static bool visit_repair(void *context, struct span key, struct span value)
         finding.since_ms = repair.at_ms;
         walk->found(walk->context, &finding);
     }
-    arena_done(&one);
     return true;
 }
 
@@ -250,8 +240,7 @@ void cluster_find_recorded(struct view *view, struct attention_time *time, findi
     struct finding_walk walk = {view, time, found, context};
     struct split_brain_report split = {0};
     struct error error = {0};
-    struct arena arena;
-    arena_init(&arena, SCRATCH_BYTES);
+    SCOPED_ARENA(arena, SCRATCH_BYTES);
     view_scan(view, &active, false, visit_active_switch, &walk);
     view_scan(view, &repairs, false, visit_repair, &walk);
     if (view_split_brain(view, &arena, &split, &error) != ERROR_OK)
@@ -280,7 +269,6 @@ void cluster_find_recorded(struct view *view, struct attention_time *time, findi
     cluster_find_unreadable_issuers(view, found, context);
     cluster_find_unreadable_targets(view, found, context);
     policy_each_gap(view, report_policy_gap, &walk);
-    arena_done(&arena);
 }
 
 /* --- the cluster, as this node sees it --- */
@@ -421,8 +409,7 @@ static void find_local_switches(const struct attention_cluster *cluster, struct 
 void cluster_find_seen(const struct attention_cluster *cluster, finding_fn *found, void *context)
 {
     struct finding finding;
-    struct arena arena;
-    arena_init(&arena, SCRATCH_BYTES);
+    SCOPED_ARENA(arena, SCRATCH_BYTES);
     find_local_switches(cluster, &arena, found, context);
     if (cluster->stranger_count > 0)
         found(context,
@@ -451,7 +438,6 @@ void cluster_find_seen(const struct attention_cluster *cluster, finding_fn *foun
         find_crowded_nodes(cluster, &arena, found, context);
         find_missing_archives(cluster, &arena, found, context);
     }
-    arena_done(&arena);
 }
 
 bool cluster_is_current(const struct attention_cluster *cluster)

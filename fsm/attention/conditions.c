@@ -285,8 +285,7 @@ static const char *word_of(const struct finding *self, const char *name, struct 
 /* A word that is empty takes its blank with it. */
 static const char *fill_sentence(const struct finding *self, const char *pattern, struct arena *arena)
 {
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     for (const char *at = pattern; *at != '\0';) {
         const size_t plain = strcspn(at, "{");
         bytes_append(&text, at, plain);
@@ -304,7 +303,6 @@ static const char *fill_sentence(const struct finding *self, const char *pattern
         text.length--;
     char *sentence = arena_text(arena, (const char *)text.data, text.length);
     utf8_mend(sentence);
-    bytes_done(&text);
     return sentence;
 }
 

@@ -154,11 +154,9 @@ static bool read_host(void *context, const struct plan_node *node)
 {
     struct confirmation *self = context;
     struct host host;
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     if (host_read(view_reader(self->search->view), node->node_id, &one, &host))
         check_host(self, node, &host);
-    arena_done(&one);
     return ++self->looks < LOOKS_MAX;
 }
 
@@ -173,14 +171,12 @@ void confirmation_choose_hosts(struct view *view, const char *plan_id, struct wa
                                struct arena *arena, struct host_answers *out)
 {
     struct plan plan;
-    struct arena one;
     struct confirmation self = {
         .search = &(struct search){.view = view, .arena = arena, .plan = &plan, .now = now}};
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     if (name_valid(plan_id) && plan_read(view_reader(view), plan_id, &one, &plan) &&
         plan_phase_terminal(plan.phase))
         check_hosts(&self);
-    arena_done(&one);
     *out = self.chosen;
 }
 

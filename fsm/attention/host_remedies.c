@@ -86,13 +86,11 @@ void host_remedies_add(struct host_remedies *self, struct view *view, const stru
         self->looks++ >= LOOKS_MAX)
         return;
     const struct reader reader = view_reader(view);
-    struct arena one;
     struct plan plan;
-    arena_init(&one, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(one, PLAN_LINEUP_BYTES);
     if (read_newest_plan(reader, host, verdict->row->told.name, &one, &plan) && may_release_again(&plan) &&
         is_down_on_destination(reader, &plan, verdict))
         self->release = spell_release(reader, &plan, host, arena);
-    arena_done(&one);
     self->stranded_host = self->release != NULL ? arena_printf(arena, "%s", host->host_id) : NULL;
 }
 

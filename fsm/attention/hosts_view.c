@@ -147,12 +147,10 @@ static void add_reasons(struct reader reader, const struct host *host, json_t *j
     for (size_t i = 0; i < json_array_size(artifacts); i++) {
         json_t *artifact = json_array_get(artifacts, i);
         struct plan_wish wish;
-        struct arena one;
-        arena_init(&one, VIEW_ARENA_BYTES);
+        SCOPED_ARENA(one, VIEW_ARENA_BYTES);
         if (plan_wanted(reader, host->host_id, json_string_value(json_object_get(artifact, "name")), &one,
                         &wish))
             json_object_set_new(artifact, "why", json_string(wish.why));
-        arena_done(&one);
     }
 }
 
@@ -307,9 +305,8 @@ enum error_code view_host_counts(struct view *self, const struct host_filter *fi
 
 enum error_code view_host(struct view *self, const char *host_id, struct json_t **out, struct error *error)
 {
-    struct arena arena;
     struct host host;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     const bool found = name_valid(host_id) && host_read(view_reader(self), host_id, &arena, &host);
     enum error_code code = view_result(self, error);
     if (code == ERROR_OK && found) {
@@ -321,6 +318,5 @@ enum error_code view_host(struct view *self, const char *host_id, struct json_t 
     } else if (code == ERROR_OK) {
         code = error_set(error, ERROR_NOT_FOUND, "there is no host \"%.128s\"", host_id);
     }
-    arena_done(&arena);
     return code;
 }

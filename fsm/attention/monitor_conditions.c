@@ -170,8 +170,7 @@ const char *monitor_name_unconfirmed(struct view *view, struct attention_time *t
     struct store_key after = {.length = 0};
     uint64_t count = 0;
     struct plan plan;
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     while ((plan_id = aftercare_find_next(view, 0, &after, &one)) != NULL) {
         if (plan_read_alone(view_reader(view), plan_id, &one, &plan) &&
             monitor_awaits_recovery(view, &plan, time) && count++ < NAMES_SHOWN)
@@ -180,6 +179,5 @@ const char *monitor_name_unconfirmed(struct view *view, struct attention_time *t
                              plan.artifact.version);
         arena_clear(&one);
     }
-    arena_done(&one);
     return count == 0 ? NULL : words_names(names, count, arena);
 }

@@ -130,13 +130,10 @@ static const char *say_harm(const struct finding *finding, struct arena *arena)
 
 static bool is_held_by_old_hosts(struct view *view, const char *plan_id)
 {
-    struct arena arena;
     struct plan plan;
-    arena_init(&arena, PLAN_ARENA_BYTES);
-    const bool is_held = plan_read_alone(view_reader(view), plan_id, &arena, &plan) &&
-                         plan.guard.score.detail.old_sick_ms != 0;
-    arena_done(&arena);
-    return is_held;
+    SCOPED_ARENA(arena, PLAN_ARENA_BYTES);
+    return plan_read_alone(view_reader(view), plan_id, &arena, &plan) &&
+           plan.guard.score.detail.old_sick_ms != 0;
 }
 
 /* A release that the open outage hasn't named is news, unless everything is down anyway. */
@@ -225,8 +222,7 @@ static const char *keep_text(const struct outage_search *self, const char *text)
 static void describe_outage(const struct outage_search *self, const struct artifact_state *state,
                             const struct service_question *question, struct outage *outage)
 {
-    struct arena arena;
-    arena_init(&arena, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(arena, PLAN_LINEUP_BYTES);
     const struct service_survey *survey = service_survey(self->view, question, &arena);
     outage->text =
         keep_text(self, arena_printf(&arena, "%s %s", outage->artifact, service_say_health(survey)));
@@ -237,7 +233,6 @@ static void describe_outage(const struct outage_search *self, const struct artif
         outage->plan_id =
             state->plan_id != NULL ? state->plan_id : keep_text(self, survey->suspicion.plan_id);
     }
-    arena_done(&arena);
 }
 
 /* --- differences --- */

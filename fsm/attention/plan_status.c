@@ -66,22 +66,16 @@ static const char *name_doubt(const struct search *self, const struct plan_node 
 static bool find_unproven_host(void *context, const struct plan_node *node)
 {
     struct search *self = context;
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
-    const bool continues = note_host(self, node->node_id, name_doubt(self, node, &one));
-    arena_done(&one);
-    return continues;
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
+    return note_host(self, node->node_id, name_doubt(self, node, &one));
 }
 
 static bool owes_answer(const struct search *self, const char *host_id)
 {
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const struct host_artifact *row =
         host_read_artifact(view_reader(self->view), host_id, self->plan->artifact.name, &one);
-    const bool owes = row != NULL && row->evidence.asked != 0;
-    arena_done(&one);
-    return owes;
+    return row != NULL && row->evidence.asked != 0;
 }
 
 static void name_unserved(struct search *self)
@@ -100,11 +94,9 @@ static struct verdict read_verdict(const struct search *self, const char *host_i
     struct attention_time time = {self->now.wall_ms, UINT64_MAX};
     struct verdict verdict = {.state = SERVING_ABSENT};
     struct host host;
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     if (host_read(view_reader(self->view), host_id, &one, &host))
         verdict = serving_judge(self->view, &host, host_artifact(&host, artifact), &time);
-    arena_done(&one);
     return (struct verdict){.state = verdict.state, .since_ms = verdict.since_ms};
 }
 
@@ -216,16 +208,12 @@ static bool find_kept_host(void *context, const struct plan_node *node)
 {
     struct search *self = context;
     struct version_difference difference;
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const bool is_kept = kept_find_difference(view_reader(self->view), node->node_id,
                                               self->plan->artifact.name, &one, &difference) &&
                          version_same(difference.plan_id, self->plan->plan_id);
-    const bool continues =
-        note_host(self, node->node_id,
-                  is_kept ? arena_printf(&one, "has kept %s since the recovery", difference.has) : NULL);
-    arena_done(&one);
-    return continues;
+    return note_host(self, node->node_id,
+                     is_kept ? arena_printf(&one, "has kept %s since the recovery", difference.has) : NULL);
 }
 
 /* @return whether there are any */
@@ -241,13 +229,11 @@ static bool find_available_host(void *context, const struct plan_node *node)
 {
     struct search *self = context;
     struct host host;
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const bool answers = host_read(view_reader(self->view), node->node_id, &one, &host) &&
                          serving_silent_ms(self->view, &host) == 0;
     const struct host_artifact *row = answers ? host_artifact(&host, self->plan->artifact.name) : NULL;
     const bool is_available = answers && (row == NULL || host_waits(row) == NULL);
-    arena_done(&one);
     return note_match(self, is_available ? node->node_id : NULL);
 }
 

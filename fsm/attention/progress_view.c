@@ -147,13 +147,11 @@ static json_t *progress_json(struct view *view, const struct plan *plan, struct 
 enum error_code view_progress(struct view *view, const char *plan_id, struct attention_time *time,
                               json_t **out, struct error *error)
 {
-    struct arena arena;
     struct plan plan;
-    arena_init(&arena, 2 * PLAN_ARENA_BYTES);
+    SCOPED_ARENA(arena, 2 * PLAN_ARENA_BYTES);
     enum error_code code = plan_find(view, plan_id, &arena, &plan, error);
     if (code == ERROR_OK)
         code = view_answer(view, progress_json(view, &plan, time, &arena), out, error);
-    arena_done(&arena);
     return code;
 }
 

@@ -41,9 +41,8 @@ static bool find_down_reader(void *context, const struct plan_node *node)
     struct readers *self = context;
     const struct plan *plan = self->search.plan;
     const struct reader reader = view_reader(self->search.view);
-    struct arena one;
     struct host host;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const struct host_artifact *row =
         host_read(reader, node->node_id, &one, &host) ? host_artifact(&host, plan->artifact.name) : NULL;
     const bool is_worker = row != NULL && row->evidence.has_worker;
@@ -57,9 +56,7 @@ static bool find_down_reader(void *context, const struct plan_node *node)
         self->name = self->name != NULL ? self->name : arena_printf(self->search.arena, "%s", name);
         self->returned_ms = returned_ms > self->returned_ms ? returned_ms : self->returned_ms;
     }
-    const bool continues = !is_worker && note_match(&self->search, name != NULL ? node->node_id : NULL);
-    arena_done(&one);
-    return continues;
+    return !is_worker && note_match(&self->search, name != NULL ? node->node_id : NULL);
 }
 
 void readers_find_unserved(struct view *view, const struct plan *plan, struct attention_time *time,

@@ -54,13 +54,11 @@ static bool consider_scope(void *context, struct span key, struct span value)
     struct restart_search *self = context;
     struct settings_scope scope;
     struct restart change;
-    struct arena one;
     (void)key;
-    arena_init(&one, SETTINGS_ARENA_BYTES);
+    SCOPED_ARENA(one, SETTINGS_ARENA_BYTES);
     if (view_unpack(self->view, &settings_scope_schema, value, &one, &scope) &&
         settings_find_restart(view_reader(self->view), &scope, &one, &change) && !change.is_rolled_back)
         consider_restart(self, &change);
-    arena_done(&one);
     return self->found.name == NULL;
 }
 

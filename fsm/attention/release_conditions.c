@@ -49,14 +49,11 @@ static bool visit_host_key(void *context, struct span key, struct span value)
 {
     const struct host_walk *walk = context;
     struct plan_node node;
-    struct arena one;
     (void)value;
-    arena_init(&one, NODE_ARENA_BYTES);
+    SCOPED_ARENA(one, NODE_ARENA_BYTES);
     const char *host_id = arena_text(&one, (const char *)key.data + walk->head, key.bytes - walk->head);
-    const bool goes_on = plan_node_read(view_reader(walk->view), walk->plan, host_id, &one, &node) &&
-                         walk->visit(walk->context, &node);
-    arena_done(&one);
-    return goes_on;
+    return plan_node_read(view_reader(walk->view), walk->plan, host_id, &one, &node) &&
+           walk->visit(walk->context, &node);
 }
 
 void release_hosts(struct view *view, const struct plan *plan, uint32_t state, release_host_fn *visit,
@@ -365,18 +362,16 @@ static const char *find_repeating_plan(const struct release *self)
     const struct reader reader = view_reader(self->view);
     const char *plan_ids[PLAN_STARTED_MAX], *found = NULL;
     struct plan other;
-    struct arena one;
     if (!self->names_destination)
         return NULL;
     const uint32_t count = plan_started(reader, plan->artifact.name, self->arena, PLAN_STARTED_MAX, plan_ids);
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     for (uint32_t i = 0; i < count && found == NULL && strcmp(plan_ids[i], plan->plan_id) != 0; i++) {
         if (plan_read_alone(reader, plan_ids[i], &one, &other) && !plan_is_withdrawn(&other) &&
             version_same(other.artifact.version, plan->artifact.version))
             found = plan_ids[i];
         arena_clear(&one);
     }
-    arena_done(&one);
     return found;
 }
 
@@ -446,13 +441,11 @@ static bool add_switcher(void *context, const struct plan_node *node)
 {
     struct switchers *self = context;
     const struct release *release = self->release;
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const struct host_artifact *row =
         host_read_artifact(view_reader(release->view), node->node_id, release->plan->artifact.name, &one);
     if (row != NULL && may_run_uncounted(release, row) && self->count++ < NAMES_SHOWN)
         self->names[self->count - 1] = arena_printf(release->arena, "%s", node->node_id);
-    arena_done(&one);
     return ++self->looks < LOOKS_MAX;
 }
 
@@ -485,15 +478,13 @@ static bool add_forgotten(void *context, const struct plan_node *node)
     struct switchers *self = context;
     const struct release *release = self->release;
     struct host host;
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const struct host_artifact *row =
         host_read_forgotten(view_reader(release->view), node->node_id, &one, &host)
             ? host_artifact(&host, release->plan->artifact.name)
             : NULL;
     if (row != NULL && version_same(row->on, release->plan->artifact.version) && self->count++ < NAMES_SHOWN)
         self->names[self->count - 1] = arena_printf(release->arena, "%s", node->node_id);
-    arena_done(&one);
     return ++self->looks < LOOKS_MAX;
 }
 
@@ -523,15 +514,13 @@ static bool add_stranded(void *context, const struct plan_node *node)
     const struct reader reader = view_reader(release->view);
     const char *artifact = release->plan->artifact.name;
     struct plan_wish wish;
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const struct host_artifact *row = host_read_artifact(reader, node->node_id, artifact, &one);
     if (row != NULL && (row->told.failed || host_row_is_removal(row)) &&
         plan_wanted(reader, node->node_id, artifact, &one, &wish) &&
         (wish.way_back_has_failed || (wish.has_no_way_back && node->state == NODE_REVERT_OFFERED)) &&
         self->count++ == 0)
         release->found.why = arena_printf(release->arena, "%s: %s.", node->node_id, wish.why);
-    arena_done(&one);
     return ++self->looks < SAMPLE_MAX;
 }
 
@@ -549,15 +538,13 @@ static bool explain_kept(void *context, const struct plan_node *node)
     struct stranded *self = context;
     struct release *release = self->release;
     struct version_difference difference;
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const bool is_kept = kept_find_difference(view_reader(release->view), node->node_id,
                                               release->plan->artifact.name, &one, &difference);
     if (is_kept)
         release->found.why =
             arena_printf(release->arena, "%s has kept it since the recovery. To move that host, %s.",
                          node->node_id, kept_say_remedy(&difference, &one));
-    arena_done(&one);
     return !is_kept && ++self->looks < SAMPLE_MAX;
 }
 
@@ -706,8 +693,7 @@ static void walk_ended(struct plan_walk *walk, const char *artifact)
 {
     const struct reader reader = view_reader(walk->view);
     const char *plan_ids[PLAN_STARTED_MAX];
-    struct arena names;
-    arena_init(&names, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(names, PLAN_ARENA_BYTES);
     const uint32_t count = plan_started(reader, artifact, &names, PLAN_STARTED_MAX, plan_ids);
     for (uint32_t i = 0; i < count; i++) {
         struct plan plan;
@@ -715,7 +701,6 @@ static void walk_ended(struct plan_walk *walk, const char *artifact)
         if (plan_read_alone(reader, plan_ids[i], &walk->arena, &plan) && plan_phase_terminal(plan.phase))
             report_plan(walk, &plan);
     }
-    arena_done(&names);
 }
 
 /* A flag change leaves the index of started plans soon after its end. */

@@ -21,13 +21,11 @@ static bool read_host(void *context, const char *host_id)
 {
     struct host_sample *self = context;
     const struct plan_artifact *artifact = &self->search.plan->artifact;
-    struct arena one;
     struct host host;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     if (host_read(view_reader(self->search.view), host_id, &one, &host) &&
         serving_silent_ms(self->search.view, &host) == 0 && host_artifact(&host, artifact->name) != NULL)
         self->visit(self, &host, host_artifact(&host, artifact->name));
-    arena_done(&one);
     return ++self->search.looks < SAMPLE_MAX;
 }
 

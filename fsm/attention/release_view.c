@@ -66,10 +66,8 @@ static bool count_failure(void *context, const struct plan_node *node)
 {
     struct reasons *self = context;
     const char *output;
-    struct arena one;
-    arena_init(&one, NODE_ARENA_BYTES);
+    SCOPED_ARENA(one, NODE_ARENA_BYTES);
     struct reason *reason = reason_of(self, words_failure(node->detail, &one, &output));
-    arena_done(&one);
     if (reason != NULL && reason->output == NULL && output != NULL)
         reason->output = arena_printf(self->arena, "%s", output);
     if (reason != NULL && reason->hosts++ < NAMED_MAX)
@@ -199,9 +197,8 @@ static json_t *automatic_json(const struct plan_status *status)
 void attention_describe_plan(struct view *view, uint64_t now_ms, const struct host_answers *answers,
                              json_t *shown)
 {
-    struct arena arena;
     struct plan plan;
-    arena_init(&arena, 2 * PLAN_ARENA_BYTES);
+    SCOPED_ARENA(arena, 2 * PLAN_ARENA_BYTES);
     if (plan_read(view_reader(view), json_string_value(json_object_get(shown, "plan_id")), &arena, &plan)) {
         const struct plan_status status =
             plan_status(view, &plan, (struct wall_time){now_ms}, answers, &arena);
@@ -218,7 +215,6 @@ void attention_describe_plan(struct view *view, uint64_t now_ms, const struct ho
         json_object_set_new(shown, "may_run", json_integer((json_int_t)status.may_run));
         json_object_set_new(shown, "automatic", automatic_json(&status));
     }
-    arena_done(&arena);
 }
 
 static const struct field blocker_fields[] = {

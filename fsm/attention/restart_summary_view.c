@@ -62,8 +62,7 @@ void attention_describe_restart(struct view *view, json_t *shown)
     const struct suspicion which = {.restart = json_string_value(json_object_get(shown, "artifact")),
                                     .restart_id = json_string_value(json_object_get(shown, "restart_id"))};
     struct restart restart;
-    struct arena arena;
-    arena_init(&arena, SETTINGS_ARENA_BYTES);
+    SCOPED_ARENA(arena, SETTINGS_ARENA_BYTES);
     if (restart_read_suspect(reader, &which, &arena, &restart)) {
         const struct settings_undo undo = settings_find_undo(view, &which, &arena);
         const char *why = words_sentence(output_remove(restart.why_stopped, &arena), &arena);
@@ -79,5 +78,4 @@ void attention_describe_restart(struct view *view, json_t *shown)
                                 json_pack("[s]", settings_spell_correction(&scope, "", &arena)));
         }
     }
-    arena_done(&arena);
 }

@@ -8,8 +8,7 @@ static void read_restart(struct restart_suspect *self, struct reader reader, con
                          struct arena *arena)
 {
     struct restart restart;
-    struct arena one;
-    arena_init(&one, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(one, PLAN_LINEUP_BYTES);
     self->is_read = true;
     if (self->restart_id != NULL &&
         restart_find(reader, &(struct restart_verb){.artifact = artifact, .restart_id = self->restart_id},
@@ -21,7 +20,6 @@ static void read_restart(struct restart_suspect *self, struct reader reader, con
         self->is_new = brings && revision_time_ms(request->revision) >= restart.started_ms;
         self->is_secondary = request->host_id != NULL || (brings && !request->is_undo && !self->is_new);
     }
-    arena_done(&one);
 }
 
 /* A later order replaces the one in the host's row, but the plan still knows when its own was given. */
@@ -29,10 +27,8 @@ static struct node_start read_turn(const struct restart_suspect *self, struct vi
 {
     const struct store_key key = plan_node_key(self->restart_id, host_id);
     struct plan_node node;
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const bool is_known = view_get_record(view, &key, &plan_node_schema, &one, &node);
-    arena_done(&one);
     return is_known ? node.start : (struct node_start){0};
 }
 

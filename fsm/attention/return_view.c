@@ -133,9 +133,8 @@ static void judge_host(struct judgement *self)
 void return_describe(struct view *view, const char *host_id, const struct host_answers *answers,
                      struct json_t *json)
 {
-    struct arena arena;
     struct host host;
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     if (host_read(view_reader(view), host_id, &arena, &host)) {
         struct judgement self = {
             .view = view, .host = &host, .arena = &arena, .message = "it serves", .notes = json_array()};
@@ -145,5 +144,4 @@ void return_describe(struct view *view, const char *host_id, const struct host_a
                                       "message", self.message, "artifact", self.artifact, "has_answered",
                                       answers->has_answered[0], "notes", self.notes));
     }
-    arena_done(&arena);
 }

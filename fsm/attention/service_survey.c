@@ -221,14 +221,12 @@ static void list_plans(struct service_survey *self)
         plan_started(reader, question->artifact, self->arena,
                      question->label_count > 0 ? PLAN_STARTED_MAX : SERVICE_PLANS_MAX, plan_ids);
     for (uint32_t i = 0; i < count && self->plan_count < SERVICE_PLANS_MAX; i++) {
-        struct arena one;
         struct plan plan;
-        arena_init(&one, PLAN_ARENA_BYTES);
+        SCOPED_ARENA(one, PLAN_ARENA_BYTES);
         if (question->label_count == 0 ||
             (plan_read_alone(reader, plan_ids[i], &one, &plan) &&
              budget_meets_labels(&plan, question->labels, question->label_count)))
             self->plan_ids[self->plan_count++] = plan_ids[i];
-        arena_done(&one);
     }
 }
 

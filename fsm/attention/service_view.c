@@ -218,9 +218,8 @@ static json_t *advice_json(struct advice advice)
 static bool has_stopped_settings(const struct service_survey *self)
 {
     const struct service_question *question = self->question;
-    struct arena arena;
     bool is_found = false;
-    arena_init(&arena, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(arena, PLAN_LINEUP_BYTES);
     const struct restarts found = restart_read_all(view_reader(self->view), question->artifact, &arena);
     for (const struct restart *each = found.all; each < found.all + found.count; each++) {
         const struct plan_target scope = {.labels = each->request.labels,
@@ -228,7 +227,6 @@ static bool has_stopped_settings(const struct service_survey *self)
         is_found |= each->request.revision != NULL && restart_can_resume(each) &&
                     !plan_target_contradicts(&scope, question->labels, question->label_count);
     }
-    arena_done(&arena);
     return is_found;
 }
 
@@ -286,15 +284,13 @@ static json_t *environments_json(const struct service_survey *whole)
     json_t *list = json_array();
     for (uint32_t i = 0; i < all->count; i++) {
         struct service_question question = *whole->question;
-        struct arena one;
-        arena_init(&one, PLAN_LINEUP_BYTES);
+        SCOPED_ARENA(one, PLAN_LINEUP_BYTES);
         question.labels = &(struct field_pair){all->label, all->names[i]};
         question.label_count = 1;
         const struct service_survey *survey = service_survey(whole->view, &question, &one);
         if (survey->counts.total + survey->counts.maintenance > 0 ||
             (survey->plan != NULL && plan_environment(all, survey->plan) == i))
             json_array_append_new(list, service_json(survey));
-        arena_done(&one);
     }
     return list;
 }
@@ -302,9 +298,8 @@ static json_t *environments_json(const struct service_survey *whole)
 enum error_code view_service(struct view *view, const struct service_question *question, json_t **out,
                              struct error *error)
 {
-    struct arena arena;
     enum error_code code;
-    arena_init(&arena, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(arena, PLAN_LINEUP_BYTES);
     const struct service_survey *survey = service_survey(view, question, &arena);
     if (is_absent(survey) && view_result(view, NULL) == ERROR_OK) {
         code = error_set(error, ERROR_NOT_FOUND, "no host and no release%s has an artifact \"%s\"",
@@ -315,7 +310,6 @@ enum error_code view_service(struct view *view, const struct service_question *q
             json_object_set_new(json, "environments", environments_json(survey));
         code = view_answer(view, json, out, error);
     }
-    arena_done(&arena);
     return code;
 }
 

@@ -95,8 +95,7 @@ static bool judge_host(void *context, const struct plan_node *node)
     struct view *view = self->walk->view;
     struct verdict verdict = {.state = SERVING_ABSENT};
     struct host host;
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     if (host_read(view_reader(view), node->node_id, &one, &host))
         verdict = serving_judge(view, &host, host_artifact(&host, self->artifact), self->walk->time);
     const bool is_sick = verdict_is_sick(&verdict), was_failing = node->start.failing != FAILS_FEW;
@@ -110,7 +109,6 @@ static bool judge_host(void *context, const struct plan_node *node)
     } else if (self->down_host == NULL && (is_sick || verdict.state == SERVING_CHANGING)) {
         self->down_host = arena_printf(self->arena, "%s", node->node_id);
     }
-    arena_done(&one);
     return ++self->judged < HOSTS_JUDGED_MAX;
 }
 
@@ -308,9 +306,8 @@ static bool visit_scope(void *context, struct span key, struct span value)
 {
     const struct scope_walk *walk = context;
     struct settings_scope scope;
-    struct arena arena;
     (void)key;
-    arena_init(&arena, SETTINGS_ARENA_BYTES);
+    SCOPED_ARENA(arena, SETTINGS_ARENA_BYTES);
     const bool is_read = view_unpack(walk->view, &settings_scope_schema, value, &arena, &scope);
     if (is_read)
         report_unfinished(walk, &scope, &arena);
@@ -324,7 +321,6 @@ static bool visit_scope(void *context, struct span key, struct span value)
     if (is_read && scope.has_values)
         report_seen(walk, &scope, SETTINGS_ARE_PLAIN,
                     settings_name_plain(walk->view, &scope, scope.completed, NULL, &arena), &arena);
-    arena_done(&arena);
     return is_read;
 }
 

@@ -16,13 +16,10 @@ static bool find_changing_host(void *context, struct span key, struct span value
 {
     struct search *self = context;
     struct host host;
-    struct arena one;
     (void)key;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const bool matches = view_unpack(self->view, &host_schema, value, &one, &host) && host_is_changing(&host);
-    const bool continues = note_match(self, matches ? host.host_id : NULL);
-    arena_done(&one);
-    return continues;
+    return note_match(self, matches ? host.host_id : NULL);
 }
 
 static void list_changing_hosts(struct view *view, struct arena *arena, json_t *sentences)
@@ -58,18 +55,14 @@ static const char *find_restarting_artifact(struct view *view, struct arena *are
 
 bool settled_hosts_are_busy(struct view *view)
 {
-    struct arena arena;
-    arena_init(&arena, PLAN_ARENA_BYTES);
-    const bool are_busy = count_changing(view) > 0 || pending_in_any_plan(view) || older_wants_tick(view) ||
-                          find_restarting_artifact(view, &arena) != NULL;
-    arena_done(&arena);
-    return are_busy;
+    SCOPED_ARENA(arena, PLAN_ARENA_BYTES);
+    return count_changing(view) > 0 || pending_in_any_plan(view) || older_wants_tick(view) ||
+           find_restarting_artifact(view, &arena) != NULL;
 }
 
 void settled_list_work(struct view *view, json_t *sentences)
 {
-    struct arena arena;
-    arena_init(&arena, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(arena, PLAN_ARENA_BYTES);
     if (pending_in_any_plan(view) || older_wants_tick(view))
         json_array_append_new(sentences,
                               json_string("the cluster is working out which hosts a change affects"));
@@ -79,5 +72,4 @@ void settled_list_work(struct view *view, json_t *sentences)
     const char *artifact = find_restarting_artifact(view, &arena);
     if (artifact != NULL)
         json_array_append_new(sentences, json_sprintf("hosts are restarting %s", artifact));
-    arena_done(&arena);
 }

@@ -98,10 +98,9 @@ static bool find_drained_host(void *context, struct span key, struct span value)
 {
     struct drained_search *self = context;
     const size_t head = maintenance_key("").length;
-    struct arena one;
     struct host host;
     (void)value;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     if (host_read(self->reader, arena_text(&one, (const char *)key.data + head, key.bytes - head), &one,
                   &host) &&
         standing_of(&host, host_artifact(&host, self->plan->artifact.name)) == STANDING_DRAINED &&
@@ -112,7 +111,6 @@ static bool find_drained_host(void *context, struct span key, struct span value)
                 self->arena, "%s",
                 host_find_stopper(&host, host_artifact(&host, self->plan->artifact.name))->told.name);
     }
-    arena_done(&one);
     return self->host_id == NULL;
 }
 
@@ -465,11 +463,9 @@ static bool find_silent_host(void *context, const struct plan_node *node)
 {
     struct search *search = context;
     struct host host;
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const bool is_silent =
         host_read(view_reader(search->view), node->node_id, &one, &host) && host.silent_ms != 0;
-    arena_done(&one);
     return is_silent && note_match(search, node->node_id);
 }
 
@@ -508,8 +504,7 @@ static bool find_host_without_its_fix(void *context, const struct plan_node *nod
 {
     struct search *search = context;
     struct host host;
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const struct host_artifact *row = host_read(view_reader(search->view), node->node_id, &one, &host)
                                           ? host_artifact(&host, search->plan->artifact.name)
                                           : NULL;
@@ -517,7 +512,6 @@ static bool find_host_without_its_fix(void *context, const struct plan_node *nod
     const bool is_stuck = row != NULL && host_retry_text(row) != NULL && host_row_has_offer(row) &&
                           row->action == HOST_ACTIVATE &&
                           serving_judge(search->view, &host, row, &time).state == SERVING_DOWN;
-    arena_done(&one);
     return note_match(search, is_stuck ? node->node_id : NULL) && !is_stuck && search->looks < LOST_LOOKS_MAX;
 }
 
@@ -557,8 +551,7 @@ static bool find_failed_arrival(void *context, const struct plan_node *node)
 {
     struct arrivals *self = context;
     const struct reader reader = view_reader(self->search.view);
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const struct host_artifact *row =
         host_read_artifact(reader, node->node_id, self->search.plan->artifact.name, &one);
     const bool is_ours =
@@ -567,7 +560,6 @@ static bool find_failed_arrival(void *context, const struct plan_node *node)
     const bool has_failed =
         is_ours && (host_last_status(row).borrowed_hook_failed ||
                     (node->state == NODE_REVERTED && host_arrival(row) == ARRIVAL_NOT_STARTING));
-    arena_done(&one);
     return note_match(&self->search, has_failed ? node->node_id : NULL);
 }
 

@@ -78,11 +78,9 @@ static const struct {
 static struct flag_undo read_step(const struct suspects *self, const struct audit_record *record)
 {
     struct flag_undo step;
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const bool exists = version_same(record->resource_type, "flag") &&
                         flag_undo_read(view_reader(self->view), record->resource, &one, &step);
-    arena_done(&one);
     return (struct flag_undo){.index = exists ? step.index : UINT64_MAX,
                               .is_undone = exists && (step.is_undone || step.is_hidden)};
 }
@@ -96,15 +94,13 @@ static uint32_t spare_all_but(uint32_t environment)
 static uint32_t spare_own_values(const struct suspects *self, const char *key)
 {
     uint32_t spared = 0;
-    struct arena one;
     struct flag flag;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     for (uint32_t i = PRODUCTION + 1; i < self->environments.count; i++)
         if (flag_read(view_reader(self->view), environment_qualify(&self->environments, i, key, &one), &one,
                       &flag) &&
             !flag.follows)
             spared |= 1u << i;
-    arena_done(&one);
     return spared;
 }
 
@@ -182,12 +178,10 @@ static uint64_t find_overtaking_ms(struct reader reader, const struct plan *plan
     uint64_t began_ms = 0;
     for (uint32_t i = 0; i < count && strcmp(plan_ids[i], plan->plan_id) != 0; i++) {
         struct plan later;
-        struct arena one;
-        arena_init(&one, PLAN_ARENA_BYTES);
+        SCOPED_ARENA(one, PLAN_ARENA_BYTES);
         if (plan_read_alone(reader, plan_ids[i], &one, &later) && plan_is_withdrawn(&later) &&
             plans_overlap(&later, plan))
             began_ms = later.stages[0].opened_ms;
-        arena_done(&one);
     }
     return began_ms;
 }
@@ -195,12 +189,11 @@ static uint64_t find_overtaking_ms(struct reader reader, const struct plan *plan
 static struct suspect *find_plan(struct suspects *self, const char *plan_id)
 {
     struct suspect *found = NULL;
-    struct arena one;
     struct plan plan;
     for (uint32_t i = 0; i < self->count; i++)
         if (version_same(self->all[i].plan_id, plan_id))
             return &self->all[i];
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     if (self->count < SUSPECTS_MAX && plan_read_alone(view_reader(self->view), plan_id, &one, &plan)) {
         const bool is_flags = plan_stages_flags(&plan);
         found = &self->all[self->count++];
@@ -228,7 +221,6 @@ static struct suspect *find_plan(struct suspects *self, const char *plan_id)
             found->reached += found->reached == 0;
         }
     }
-    arena_done(&one);
     return found;
 }
 

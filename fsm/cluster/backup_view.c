@@ -36,12 +36,10 @@ static bool backup_rows_visit(void *context, struct span key, struct span value)
 
 enum error_code view_backups(struct view *self, struct json_t **out, struct error *error)
 {
-    struct arena arena;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     struct backup_rows rows = {.view = self, .arena = &arena, .rows = json_array()};
     const struct store_key prefix = store_key1('B', span_of(NULL, 0));
     view_scan(self, &prefix, true, backup_rows_visit, &rows);
-    arena_done(&arena);
     const enum error_code code = view_result(self, error);
     if (code == ERROR_OK)
         *out = rows.rows;
@@ -70,12 +68,10 @@ static bool newest_visit(void *context, struct span key, struct span value)
 
 uint64_t view_backup_newest_ms(struct view *self, uint64_t wall_ms)
 {
-    struct arena arena;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     struct newest newest = {.view = self, .arena = &arena, .wall_ms = wall_ms};
     const struct store_key prefix = store_key1('B', span_of(NULL, 0));
     view_scan(self, &prefix, true, newest_visit, &newest);
-    arena_done(&arena);
     return newest.created_ms;
 }
 
@@ -108,26 +104,22 @@ static bool asked_visit(void *context, struct span key, struct span value)
 struct json_t *view_backup_asked(struct view *self, const char *principal, const char *request_id,
                                  uint64_t wall_ms)
 {
-    struct arena arena;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     struct asked asked = {
         .view = self, .arena = &arena, .principal = principal, .request_id = request_id, .wall_ms = wall_ms};
     const struct store_key prefix = store_key1('B', span_of(NULL, 0));
     view_scan(self, &prefix, true, asked_visit, &asked);
-    arena_done(&arena);
     return asked.found;
 }
 
 enum error_code view_backup(struct view *self, const char *backup_id, struct json_t **out,
                             struct error *error)
 {
-    struct arena arena;
     struct backup backup;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     const struct store_key key = store_key1('B', span_text(backup_id));
     const bool found = view_get_record(self, &key, &backup_schema, &arena, &backup);
     json_t *json = found ? backup_json(&backup) : NULL;
-    arena_done(&arena);
     enum error_code code = view_result(self, error);
     if (code == ERROR_OK && !found)
         code = error_set(error, ERROR_NOT_FOUND, "no backup has the id %s", backup_id);

@@ -63,13 +63,11 @@ static const char *or_empty(const char *text)
 
 struct cluster_label label_read(struct reader reader)
 {
-    struct arena arena;
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     const struct label_row row = read_row(reader, &arena);
     struct cluster_label label = {.colour = row.colour};
     snprintf(label.name, sizeof label.name, "%s", or_empty(row.name));
     snprintf(label.url, sizeof label.url, "%s", or_empty(row.url));
-    arena_done(&arena);
     return label;
 }
 

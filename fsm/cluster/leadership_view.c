@@ -44,12 +44,10 @@ enum error_code view_epochs(struct view *self, uint32_t limit, struct json_t **o
 {
     if (limit == 0 || limit > PAGE_LIMIT_MAX)
         return error_set(error, ERROR_INVALID, "limit: %u is not within 1 .. %u", limit, PAGE_LIMIT_MAX);
-    struct arena arena;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     struct epoch_list list = {.view = self, .arena = &arena, .rows = json_array(), .limit = limit};
     const struct store_key prefix = store_key1('l', span_of(NULL, 0));
     view_scan(self, &prefix, true, epoch_list_visit, &list);
-    arena_done(&arena);
     const enum error_code code = view_result(self, error);
     if (code == ERROR_OK)
         *out = list.rows;

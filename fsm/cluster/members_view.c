@@ -86,12 +86,10 @@ static bool member_rows_visit(void *context, struct span key, struct span value)
 
 enum error_code view_members(struct view *self, struct json_t **out, struct error *error)
 {
-    struct arena arena;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     struct member_rows rows = {.view = self, .arena = &arena, .json = json_array()};
     const struct store_key prefix = store_key1('b', span_of(NULL, 0));
     view_scan(self, &prefix, false, member_rows_visit, &rows);
-    arena_done(&arena);
     const enum error_code code = view_result(self, error);
     if (code == ERROR_OK)
         *out = rows.json;
@@ -102,13 +100,12 @@ enum error_code view_members(struct view *self, struct json_t **out, struct erro
 
 enum error_code view_level(struct view *self, struct json_t **out, struct error *error)
 {
-    struct arena arena;
     struct member oldest;
     json_t *members = NULL;
     enum error_code code = view_members(self, &members, error);
     if (code != ERROR_OK)
         return code;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     const uint64_t level = reader_meta(view_reader(self))->level;
     const bool any = member_oldest(view_reader(self), &arena, &oldest);
     const uint64_t possible = any && oldest.level > level ? oldest.level : level;
@@ -117,7 +114,6 @@ enum error_code view_level(struct view *self, struct json_t **out, struct error 
     json_object_set_new(json, "possible", json_integer((json_int_t)possible));
     json_object_set_new(json, "oldest_member", any ? json_string(oldest.name) : json_null());
     json_object_set_new(json, "members", members);
-    arena_done(&arena);
     code = view_result(self, error);
     if (code == ERROR_OK)
         *out = json;

@@ -298,11 +298,9 @@ void migration_sweep(struct apply *apply)
 
 uint64_t migration_next_deadline_ms(struct view *view)
 {
-    struct arena arena;
     struct migration_run run;
-    arena_init(&arena, 64u * 1024u);
+    SCOPED_ARENA(arena, 64u * 1024u);
     const bool running = migration_run_get(view_reader(view), &arena, &run);
-    arena_done(&arena);
     return running ? FSM_DEADLINE_SWEEP : 0;
 }
 

@@ -37,9 +37,8 @@ static enum error_code apply_tick(struct fsm *copy, struct error *error)
 {
     static const uint64_t no_plan_is_stuck = 0; /* the one field of its body */
     const struct store_meta *meta = store_meta(fsm_store(copy));
-    struct bytes command;
     struct result result;
-    bytes_init(&command, 0);
+    SCOPED_BYTES(command, 0);
     enum error_code code =
         command_encode(&tick_command, "", "rehearsal", meta->time_ms, &no_plan_is_stuck, &command, error);
     if (code == ERROR_OK) {
@@ -49,7 +48,6 @@ static enum error_code apply_tick(struct fsm *copy, struct error *error)
                                     .data = bytes_span(&command)};
         code = fsm_apply(copy, &entry, 1, &result, error);
     }
-    bytes_done(&command);
     return code;
 }
 
@@ -81,11 +79,10 @@ static enum error_code check_rows(struct view *view, struct rehearsing *self, st
 
 enum error_code rehearse_step(struct fsm *copy, struct rehearsing *self, struct error *error)
 {
-    struct arena arena;
     enum error_code code = ERROR_OK;
     if (!self->begun)
         rehearse_begin(copy, self);
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     if (store_meta(fsm_store(copy))->schema < self->to) {
         code = migrate_step(copy, &arena, error);
     } else if (self->checking < fsm_build.migration_count && self->from < self->to) {
@@ -95,7 +92,6 @@ enum error_code rehearse_step(struct fsm *copy, struct rehearsing *self, struct 
     } else {
         self->done = true;
     }
-    arena_done(&arena);
     self->stalled = code == ERROR_BUSY;
     if (self->stalled) {
         *error = (struct error){0};

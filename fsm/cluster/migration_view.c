@@ -20,13 +20,12 @@ static json_t *steps_json(uint32_t schema)
 
 enum error_code view_migration(struct view *self, struct json_t **out, struct error *error)
 {
-    struct arena arena;
     struct migration_run run;
     struct rehearsal rehearsal;
     const struct reader reader = view_reader(self);
     const struct store_meta *meta = reader_meta(reader);
     const char *why = "";
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     const bool running = migration_run_get(reader, &arena, &run);
     const bool rehearsed = rehearsal_get(reader, &arena, &rehearsal);
     const bool behind = meta->schema < FSM_SCHEMA && !running;
@@ -37,7 +36,6 @@ enum error_code view_migration(struct view *self, struct json_t **out, struct er
     json_object_set_new(json, "rehearsal",
                         rehearsed ? schema_to_json(&rehearsal_schema, &rehearsal) : json_null());
     json_object_set_new(json, "running", running ? schema_to_json(&migration_run_schema, &run) : json_null());
-    arena_done(&arena);
     const enum error_code code = view_result(self, error);
     if (code == ERROR_OK)
         *out = json;

@@ -36,12 +36,10 @@ static struct store_key test_switch_key(void)
 
 static bool read_numbers(struct reader reader, struct store_key key, size_t count, uint64_t *out)
 {
-    struct bytes value;
-    bytes_init(&value, 0);
+    SCOPED_BYTES(value, 0);
     const bool found = reader_get(reader, &key, &value) && value.length == count * sizeof *out;
     for (size_t i = 0; found && i < count; i++)
         out[i] = get_u64(value.data + i * sizeof *out);
-    bytes_done(&value);
     return found;
 }
 

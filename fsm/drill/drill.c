@@ -90,10 +90,8 @@ struct drill_summary drill_summary_read(struct reader reader)
 {
     const struct store_key key = summary_key();
     struct drill_summary summary;
-    struct arena arena;
-    arena_init(&arena, DRILL_ARENA_BYTES);
+    SCOPED_ARENA(arena, DRILL_ARENA_BYTES);
     const bool found = reader_get_record(reader, &key, &summary_schema, &arena, &summary);
-    arena_done(&arena);
     return found ? summary : (struct drill_summary){0};
 }
 
@@ -178,13 +176,11 @@ static bool visit_active_switch(void *context, struct span key, struct span valu
 {
     struct switch_search *search = context;
     struct kill_switch active;
-    struct arena one;
     (void)value;
-    arena_init(&one, DRILL_ARENA_BYTES);
+    SCOPED_ARENA(one, DRILL_ARENA_BYTES);
     const char *name = arena_text(&one, (const char *)key.data + 1, key.bytes - 1);
     if (kill_switch_read(search->reader, name, &one, &active) && active.activated_ms >= search->since_ms)
         search->found = arena_printf(search->arena, "kill switch %s was activated", name);
-    arena_done(&one);
     return search->found == NULL;
 }
 

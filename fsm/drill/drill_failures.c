@@ -15,13 +15,11 @@ static struct pass describe_round(struct reader reader, const struct drill *dril
     const struct store_key key = drill_measured_key(drill->id, number);
     struct pass out = {.fault = round->fault, .configuration_index = drill->configuration_index};
     struct measurement measured;
-    struct arena one;
     for (size_t i = 0; i < round->target_count && round->fault != DRILL_HANDOVER; i++)
         out.targets += round->targets[i].name != NULL ? span_hash(span_text(round->targets[i].name)) : 0;
-    arena_init(&one, DRILL_ARENA_BYTES);
+    SCOPED_ARENA(one, DRILL_ARENA_BYTES);
     out.has_hosts =
         reader_get_record(reader, &key, &measurement_schema, &one, &measured) && measured.hosts > 0;
-    arena_done(&one);
     return out;
 }
 
@@ -50,8 +48,7 @@ bool drill_read_open_failure(struct reader reader, struct arena *arena, struct d
 {
     uint64_t id = drill_summary_read(reader).newest_id, found = 0;
     struct pass *passes = NULL;
-    struct arena one;
-    arena_init(&one, DRILL_ARENA_BYTES);
+    SCOPED_ARENA(one, DRILL_ARENA_BYTES);
     const uint64_t oldest = find_oldest_failure(reader, id, &one);
     for (struct drill drill;
          found == 0 && oldest != 0 && id >= oldest && drill_read(reader, id, &one, &drill);
@@ -65,6 +62,5 @@ bool drill_read_open_failure(struct reader reader, struct arena *arena, struct d
             passes = pass;
         }
     }
-    arena_done(&one);
     return found != 0 && drill_read(reader, found, arena, out);
 }

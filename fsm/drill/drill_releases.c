@@ -25,9 +25,8 @@ static bool visit_timed_plan(void *context, struct span key, struct span value)
     struct search *search = context;
     const size_t head = plan_due_key(0, "").length;
     struct plan plan;
-    struct arena one;
     (void)value;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     if (key.bytes > head &&
         plan_read(search->reader, arena_text(&one, (const char *)key.data + head, key.bytes - head), &one,
                   &plan) &&
@@ -35,7 +34,6 @@ static bool visit_timed_plan(void *context, struct span key, struct span value)
         ((plan.current == 0 && plan.guard.look_ms != 0) ||
          plan_deadline_ms(&plan, reader_meta(search->reader)->time_ms) != 0))
         search->plan_id = arena_printf(search->arena, "%s", plan.plan_id);
-    arena_done(&one);
     return search->plan_id == NULL;
 }
 

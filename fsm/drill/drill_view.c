@@ -44,14 +44,12 @@ enum error_code view_drills(struct view *view, json_t **out, struct error *error
 {
     json_t *items = json_array();
     struct drill drill;
-    struct arena arena;
-    arena_init(&arena, DRILL_ARENA_BYTES);
+    SCOPED_ARENA(arena, DRILL_ARENA_BYTES);
     for (uint64_t id = drill_summary_read(view_reader(view)).newest_id;
          drill_read(view_reader(view), id, &arena, &drill); id--) {
         json_array_append_new(items, schema_to_json(&drill_schema, &drill));
         arena_clear(&arena);
     }
-    arena_done(&arena);
     return finish_view(view, json_pack("{s:o}", "items", items), "list", out, error);
 }
 
@@ -70,13 +68,11 @@ enum error_code view_drill(struct view *view, const char *drill_id, json_t **out
     struct drill_result result = {0};
     json_t *json = NULL;
     uint64_t id = 0;
-    struct arena arena;
-    arena_init(&arena, DRILL_ARENA_BYTES);
+    SCOPED_ARENA(arena, DRILL_ARENA_BYTES);
     if (parse_u64(drill_id, INT64_MAX, &id) && drill_read(view_reader(view), id, &arena, &result.drill)) {
         read_measurements(view, &arena, &result);
         json = schema_to_json(&drill_result_schema, &result);
     }
-    arena_done(&arena);
     return finish_view(view, json, "drill", out, error);
 }
 
@@ -94,15 +90,13 @@ static bool sample_host(void *context, struct span key, struct span value)
 {
     struct sampling *self = context;
     struct host host;
-    struct arena one;
     (void)key;
     if (self->seen++ < json_array_size(self->names) * self->stride)
         return true;
-    arena_init(&one, DRILL_ARENA_BYTES);
+    SCOPED_ARENA(one, DRILL_ARENA_BYTES);
     if (view_unpack(self->view, &host_schema, value, &one, &host) && host.silent_ms == 0 &&
         semver_meets(host.agent_version, ">=" AGENT_FLOOR))
         json_array_append_new(self->names, json_string(host.host_id));
-    arena_done(&one);
     return json_array_size(self->names) < FLEET_SAMPLE_HOSTS;
 }
 

@@ -120,16 +120,14 @@ struct flag_obstacle flag_environment_find_obstacle(const struct flag_define *re
 void flag_environment_give_rules(const struct flag_define *request, struct arena *arena, struct flag *flag)
 {
     struct flag_define own = *request;
-    struct bytes packed;
     own.key = environment_strip(request->key, arena);
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     schema_pack(&flag_imported_schema, &own, &packed);
     flag->own_rules =
         span_of(memcpy(arena_new(arena, packed.length), packed.data, packed.length), packed.length);
     flag->set_aside = NULL;
     if (flag->follows)
         flag->value = (struct span){0};
-    bytes_done(&packed);
 }
 
 /* Turns the shared flag into the environment's. Its own value comes first, then its own definition, then production. */

@@ -44,9 +44,9 @@ static enum flag_imported compare_with_stored(struct reader reader, const struct
 /* A staged value doesn't count, because an import leaves values alone. */
 static bool has_other_staged_definition(struct reader reader, const struct flag_define *request)
 {
-    struct arena arena; /* the entry's own has no room for a large change once for each of its flags */
     bool differs = false;
-    arena_init(&arena, STAGED_MEMORY_BYTES);
+    /* the entry's own has no room for a large change once for each of its flags */
+    SCOPED_ARENA(arena, STAGED_MEMORY_BYTES);
     const struct staging staging = staging_read(reader, &arena);
     const struct staged_change *change = staging_find_flag(&staging, request->key);
     const struct staged_flags staged =
@@ -54,7 +54,6 @@ static bool has_other_staged_definition(struct reader reader, const struct flag_
     for (size_t i = 0; i < staged.count; i++)
         if (strcmp(staged.flags[i].key, request->key) == 0)
             differs = !span_equal(staged.flags[i].definition, request->definition);
-    arena_done(&arena);
     return differs;
 }
 
@@ -101,10 +100,9 @@ static void answer_one(struct bytes *out, const char *key, enum flag_imported wh
 static void import_flags(struct apply *apply, const void *body)
 {
     const struct flags_import *request = body;
-    struct bytes flags;
     if (!environment_check_scope(apply, request->scope, request->scope_count))
         return;
-    bytes_init(&flags, 0);
+    SCOPED_BYTES(flags, 0);
     uint32_t created = 0;
     const char *keys[FLAG_CHANGES_MAX];
     for (size_t i = 0; i < request->flag_count && !apply_refused(apply); i++) {
@@ -128,7 +126,6 @@ static void import_flags(struct apply *apply, const void *body)
         apply->code = created > 0 ? RESULT_CREATED : RESULT_OK;
         value_list(apply_answer(apply), "flags", (uint32_t)request->flag_count, bytes_span(&flags));
     }
-    bytes_done(&flags);
 }
 
 const struct command_type flags_import_command = {

@@ -29,12 +29,9 @@ static const struct schema as_text = SCHEMA("value", union cell, text_field);
 static bool recast(const struct schema *from, union cell in, const struct schema *to, struct arena *arena,
                    union cell *out)
 {
-    struct bytes packed;
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     schema_pack(from, &in, &packed);
-    const bool fits = schema_unpack(to, bytes_span(&packed), arena, out, NULL) == ERROR_OK;
-    bytes_done(&packed);
-    return fits;
+    return schema_unpack(to, bytes_span(&packed), arena, out, NULL) == ERROR_OK;
 }
 
 static bool read_as(struct span value, const struct schema *to, struct arena *arena, union cell *out)
@@ -148,24 +145,19 @@ const char *flag_value_describe(struct apply *apply, struct span value)
     const bool is_text = read_text(value, arena, &text);
     if (is_text)
         return audit_value_text(arena, span_text(text));
-    struct bytes line;
-    bytes_init(&line, 0);
+    SCOPED_BYTES(line, 0);
     CHECK(value_to_line(value, &line), "a value of %zu bytes that can't be read", value.bytes);
-    const char *described = audit_value_text(arena, bytes_span(&line));
-    bytes_done(&line);
-    return described;
+    return audit_value_text(arena, bytes_span(&line));
 }
 
 #define VALUE_SHOWN_MAX 80u /* bytes */
 
 const char *flag_value_say(struct arena *arena, struct span value)
 {
-    struct bytes line;
-    bytes_init(&line, 0);
+    SCOPED_BYTES(line, 0);
     const char *text = value.bytes > 0 && value_to_line(value, &line)
                            ? arena_text(arena, (const char *)line.data, line.length)
                            : "no value";
-    bytes_done(&line);
     const size_t length = utf8_fit(text, VALUE_SHOWN_MAX);
     return arena_printf(arena, "%.*s%s", (int)length, text, text[length] == '\0' ? "" : "...");
 }

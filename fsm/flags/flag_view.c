@@ -215,13 +215,11 @@ struct needs_walk {
 static bool visit_if_needy(void *context, struct span key, struct span value)
 {
     const struct needs_walk *walk = context;
-    struct arena one;
     struct flag flag;
     (void)key;
-    arena_init(&one, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(one, VIEW_ARENA_BYTES);
     if (reader_unpack(walk->reader, &flag_schema, value, &one, &flag) && flag.need_count > 0)
         walk->visit(walk->context, &flag);
-    arena_done(&one);
     return true;
 }
 
@@ -381,9 +379,8 @@ static void add_environments(struct view *view, const struct environments *all, 
 
 static json_t *flag_item(struct view *view, uint32_t environment, const char *key, const char *switch_name)
 {
-    struct arena arena;
     struct flag_evaluation evaluation;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     const struct environments all = environments_read(view_reader(view), &arena);
     json_t *json = NULL;
     if (flag_evaluate_under(view_reader(view), environment_qualify(&all, environment, key, &arena),
@@ -392,7 +389,6 @@ static json_t *flag_item(struct view *view, uint32_t environment, const char *ke
             view_shown(view, flag_json(add_plan(view, &evaluation, &arena), view_index(view)), "flag", key);
     if (json != NULL && environment == PRODUCTION)
         add_environments(view, &all, key, switch_name, &arena, json);
-    arena_done(&arena);
     return json;
 }
 
@@ -418,16 +414,12 @@ enum error_code view_flag(struct view *self, const char *key, struct json_t **ou
 enum error_code view_flag_in(struct view *self, uint32_t environment, const char *key, struct json_t **out,
                              struct error *error)
 {
-    struct arena arena;
     const char *switch_name = NULL;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     if (wide_name_valid(key))
         (void)kill_switch_covering(view_reader(self), key, &arena, &switch_name);
-    const enum error_code code =
-        answer_one(self, wide_name_valid(key) ? flag_item(self, environment, key, switch_name) : NULL, "flag",
-                   key, out, error);
-    arena_done(&arena);
-    return code;
+    return answer_one(self, wide_name_valid(key) ? flag_item(self, environment, key, switch_name) : NULL,
+                      "flag", key, out, error);
 }
 
 static bool has_other_environments(struct view *view, const char *key, struct arena *arena)
@@ -444,15 +436,13 @@ static bool has_other_environments(struct view *view, const char *key, struct ar
 
 bool view_flag_packed(struct view *view, const char *key, struct bytes *out)
 {
-    struct arena arena;
     struct flag_evaluation evaluation;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     const bool found = wide_name_valid(key) && !has_other_environments(view, key, &arena) &&
                        flag_evaluate(view_reader(view), key, &arena, &evaluation) &&
                        view_result(view, NULL) == ERROR_OK;
     if (found)
         pack_to_show(add_plan(view, &evaluation, &arena), view_index(view), out);
-    arena_done(&arena);
     return found;
 }
 
@@ -499,14 +489,12 @@ static const char *built_in_switch(size_t position)
 
 static json_t *switch_item(struct view *view, uint32_t environment, const char *name, const char *switch_name)
 {
-    struct arena arena;
     struct kill_switch self;
     (void)environment, (void)switch_name; /* it holds everywhere, and none covers it */
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     json_t *json = NULL;
     if (kill_switch_read(view_reader(view), name, &arena, &self))
         json = view_shown(view, kill_switch_json(&self), "kill switch", name);
-    arena_done(&arena);
     return json;
 }
 

@@ -57,11 +57,10 @@ static bool is_frozen_by(const struct kill_switch *self, const struct freeze_que
 const char *freeze_find(struct reader reader, const struct freeze_question *question, struct arena *arena)
 {
     const char *found = NULL;
-    struct arena names, one;
     if (reader_meta(reader)->active_switch_count == 0)
         return NULL;
-    arena_init(&names, SCRATCH_BYTES);
-    arena_init(&one, SCRATCH_BYTES);
+    SCOPED_ARENA(names, SCRATCH_BYTES);
+    SCOPED_ARENA(one, SCRATCH_BYTES);
     const struct freezes all = freezes_read(reader, &names);
     for (size_t i = 0; i < all.name_count + question->is_guarded && found == NULL; i++) {
         struct kill_switch self;
@@ -70,8 +69,6 @@ const char *freeze_find(struct reader reader, const struct freeze_question *ques
             found = arena_printf(arena, "%s", self.name);
         arena_clear(&one);
     }
-    arena_done(&one);
-    arena_done(&names);
     return found;
 }
 
@@ -121,8 +118,7 @@ void freeze_note_switch(struct apply *apply, const struct kill_switch *self)
 static uint64_t find_first_end(struct reader reader, const struct freezes *all, const char **name)
 {
     uint64_t first_ms = 0;
-    struct arena one;
-    arena_init(&one, SCRATCH_BYTES);
+    SCOPED_ARENA(one, SCRATCH_BYTES);
     for (size_t i = 0; i < all->name_count; i++) {
         struct kill_switch self;
         if (kill_switch_read(reader, all->names[i], &one, &self) && self.until_ms != 0 &&
@@ -132,7 +128,6 @@ static uint64_t find_first_end(struct reader reader, const struct freezes *all, 
         }
         arena_clear(&one);
     }
-    arena_done(&one);
     return first_ms;
 }
 
@@ -164,10 +159,8 @@ uint64_t freeze_next_deadline_ms(struct view *view)
 {
     const struct reader reader = view_reader(view);
     const char *name;
-    struct arena arena;
-    arena_init(&arena, SCRATCH_BYTES);
+    SCOPED_ARENA(arena, SCRATCH_BYTES);
     const struct freezes all = freezes_read(reader, &arena);
     const uint64_t end_ms = find_first_end(reader, &all, &name);
-    arena_done(&arena);
     return all.plans_wait ? FSM_DEADLINE_SWEEP : end_ms != 0 ? store_time_ms(reader_meta(reader), end_ms) : 0;
 }

@@ -188,20 +188,16 @@ typedef bool switch_test_fn(const struct kill_switch *self, const char *flag_key
 static bool find_for_flag(struct reader reader, const struct store_key *all, switch_test_fn *test,
                           const char *flag_key, struct arena *arena, const char **name)
 {
-    struct arena scratch;
-    arena_init(&scratch, SCRATCH_BYTES);
+    SCOPED_ARENA(scratch, SCRATCH_BYTES);
     const struct names *names = gather_names(reader, all, &scratch);
     bool found = false;
     for (uint32_t i = 0; i < names->count && !found; i++) {
-        struct arena one;
         struct kill_switch self;
-        arena_init(&one, SCRATCH_BYTES);
+        SCOPED_ARENA(one, SCRATCH_BYTES);
         found = kill_switch_read(reader, names->names[i], &one, &self) && test(&self, flag_key);
         if (found)
             *name = arena_text(arena, self.name, strlen(self.name));
-        arena_done(&one);
     }
-    arena_done(&scratch);
     return found;
 }
 
@@ -258,12 +254,10 @@ void kill_switch_cover(struct reader reader, const char *const *keys, uint32_t c
         return;
     const struct names *names = gather_names(reader, &active, arena);
     for (uint32_t i = 0; i < names->count; i++) {
-        struct arena one;
         struct kill_switch self;
-        arena_init(&one, SCRATCH_BYTES);
+        SCOPED_ARENA(one, SCRATCH_BYTES);
         if (kill_switch_read(reader, names->names[i], &one, &self))
             cover_flags(&self, names->names[i], keys, count, out);
-        arena_done(&one);
     }
 }
 
@@ -295,14 +289,11 @@ static const char *flags_text(struct apply *apply, const struct kill_switch *sel
         return "all";
     if (text_given(self->prefix))
         return arena_printf(apply->arena, "prefix %s", self->prefix);
-    struct bytes names;
-    bytes_init(&names, 0);
+    SCOPED_BYTES(names, 0);
     bytes_append_text(&names, self->flag_count == 1 ? "flag " : "flags ");
     for (size_t i = 0; i < self->flag_count; i++)
         bytes_printf(&names, "%s%s", i > 0 ? ", " : "", self->flags[i]);
-    const char *text = audit_value_text(apply->arena, bytes_span(&names));
-    bytes_done(&names);
-    return text;
+    return audit_value_text(apply->arena, bytes_span(&names));
 }
 
 static const char *scope_text(struct apply *apply, const struct kill_switch *self)

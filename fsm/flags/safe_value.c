@@ -70,15 +70,13 @@ static struct span add_safe(struct span packed, const struct flag *before, struc
     const json_t *variant = json_is_string(spelled) ? json_object_get(json_object_get(definition, "variants"),
                                                                       json_string_value(spelled))
                                                     : NULL;
-    struct bytes out;
-    bytes_init(&out, 0);
+    SCOPED_BYTES(out, 0);
     if (json_equal(variant != NULL ? variant : spelled, value))
         json_object_set(definition, "safe", spelled);
     else if (json_is_object(definition))
         host_flag_name_safe(definition, value);
     if (json_is_object(definition) && value_from_json(definition, &out, NULL) == ERROR_OK)
         packed = copy_span(arena, bytes_span(&out));
-    bytes_done(&out);
     json_decref(value);
     json_decref(earlier);
     json_decref(definition);
@@ -105,16 +103,14 @@ struct flag_define safe_value_keep(struct reader reader, const struct flag_defin
 {
     struct flag_define kept = *request;
     struct flag before;
-    struct arena scratch;
     if (!is_level_8(reader) || gives_safe(request))
         return kept;
-    arena_init(&scratch, FLAG_BYTES_MAX);
+    SCOPED_ARENA(scratch, FLAG_BYTES_MAX);
     if (flag_read(reader, request->key, &scratch, &before) &&
         (has_own_safe(&before) || would_part_from_production(&before, request))) {
         kept.safe = copy_span(arena, before.safe);
         kept.definition = add_safe(request->definition, &before, arena);
     }
-    arena_done(&scratch);
     return kept;
 }
 
@@ -195,16 +191,14 @@ struct search {
 static bool note_if_left_on(void *context, struct span key, struct span value)
 {
     struct search *search = context;
-    struct arena one;
     struct flag flag;
-    arena_init(&one, FLAG_BYTES_MAX);
+    SCOPED_ARENA(one, FLAG_BYTES_MAX);
     const char *name = arena_text(&one, (const char *)key.data + 1, key.bytes - 1);
     if (!flag_built_in(name) && kill_switch_covers(search->wanted, name) &&
         reader_unpack(apply_reader(search->apply), &flag_schema, value, &one, &flag) &&
         flag_stays_on(&flag) && search->count++ < NAMED_MAX)
         search->keys =
             arena_printf(search->apply->arena, "%s%s%s", search->keys, search->count > 1 ? ", " : "", name);
-    arena_done(&one);
     return search->count <= NAMED_MAX;
 }
 

@@ -81,14 +81,12 @@ uint64_t staging_digest(const struct staged_flags *flags)
     uint64_t all = 0;
     for (const struct flag *flag = flags->flags; flag < flags->flags + flags->count; flag++) {
         uint8_t digest[DIGEST_BYTES];
-        struct bytes packed;
-        bytes_init(&packed, 0);
+        SCOPED_BYTES(packed, 0);
         schema_pack(
             &flag_schema,
             &(struct flag){.key = flag->key, .value = flag->value.bytes > 0 ? flag->value : flag->definition},
             &packed);
         hash_once(packed.data, packed.length, digest);
-        bytes_done(&packed);
         all ^= get_u64(digest) >> 11; /* a record takes 53 bits */
     }
     return all;
@@ -97,12 +95,9 @@ uint64_t staging_digest(const struct staged_flags *flags)
 bool staging_has_withdrawn(struct reader reader, const char *key, uint64_t digest)
 {
     const struct store_key stored = store_key_named("withdrawn/", key);
-    struct bytes value;
-    bytes_init(&value, 0);
-    const bool has =
-        reader_get(reader, &stored, &value) && value.length == sizeof digest && get_u64(value.data) == digest;
-    bytes_done(&value);
-    return has;
+    SCOPED_BYTES(value, 0);
+    return reader_get(reader, &stored, &value) && value.length == sizeof digest &&
+           get_u64(value.data) == digest;
 }
 
 bool staging_is_withdrawn(struct reader reader, const struct staged_flags *flags)

@@ -48,12 +48,9 @@ const char *switch_make_act_id(struct arena *arena, const char *request_id, cons
 
 bool switch_local_counts(struct reader reader, const struct switch_local *act)
 {
-    struct arena arena;
     struct kill_switch found;
-    arena_init(&arena, SWITCH_BYTES_MAX);
-    const bool counts = kill_switch_read(reader, act->name, &arena, &found) && !is_known(&found, act->act_id);
-    arena_done(&arena);
-    return counts;
+    SCOPED_ARENA(arena, SWITCH_BYTES_MAX);
+    return kill_switch_read(reader, act->name, &arena, &found) && !is_known(&found, act->act_id);
 }
 
 /* The newest ones, oldest first. */

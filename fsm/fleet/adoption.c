@@ -41,18 +41,14 @@ const char *adoption_override_id(const char *history_id, struct arena *arena)
 struct adoption adoption_read(struct reader reader, const char *history_id)
 {
     struct adoption found = {0};
-    struct arena arena;
-    struct bytes value;
-    arena_init(&arena, ARENA_BYTES);
-    bytes_init(&value, 0);
+    SCOPED_ARENA(arena, ARENA_BYTES);
+    SCOPED_BYTES(value, 0);
     const struct store_key key = adopted_key(history_id),
                            override = adopted_key(adoption_override_id(history_id, &arena));
     found.is_overridden = reader_has(reader, &override);
     found.is_adopted = reader_get(reader, &key, &value) || found.is_overridden;
     if (value.length > 0)
         (void)value_get_u64(bytes_span(&value), "accepted_index", &found.accepted_index);
-    bytes_done(&value);
-    arena_done(&arena);
     return found;
 }
 
@@ -94,14 +90,12 @@ static void adopt_fleet(struct apply *apply, const void *body)
     const uint64_t accepted = !request->accept_flags ? 0
                               : is_previewed         ? request->previewed_index
                                                      : apply->index;
-    struct bytes value;
-    bytes_init(&value, 0);
+    SCOPED_BYTES(value, 0);
     if (accepted != 0 || before != 0) {
         value_map(&value, 1);
         value_u64(&value, "accepted_index", accepted > before ? accepted : before);
     }
     store_put(apply->store, &key, bytes_span(&value));
-    bytes_done(&value);
     apply_record_attempt(apply, (struct field_pair[]){{"flags", "accepted"}}, request->accept_flags ? 1 : 0);
     struct bytes *answer = apply_answer(apply);
     value_map(answer, 1);
@@ -144,25 +138,19 @@ bool restored_read(struct reader reader, struct arena *arena, struct restored *o
 bool restored_knows_host(struct reader reader, const char *followed, const struct host *host)
 {
     struct restored restored;
-    struct arena arena;
-    arena_init(&arena, ARENA_BYTES);
-    const bool knows = restored_read(reader, &arena, &restored) &&
-                       (text_same(restored.from_cluster, followed) ||
-                        (host->host_id != NULL && host->enrolled_ms <= restored.moment_ms));
-    arena_done(&arena);
-    return knows;
+    SCOPED_ARENA(arena, ARENA_BYTES);
+    return restored_read(reader, &arena, &restored) &&
+           (text_same(restored.from_cluster, followed) ||
+            (host->host_id != NULL && host->enrolled_ms <= restored.moment_ms));
 }
 
 bool adoption_is_due(struct reader reader)
 {
     const struct store_key adopted = adopted_key("");
     struct restored restored;
-    struct arena arena;
-    arena_init(&arena, ARENA_BYTES);
-    const bool is_due = restored_read(reader, &arena, &restored) && restored.has_hosts &&
-                        !reader_has_prefix(reader, &adopted);
-    arena_done(&arena);
-    return is_due;
+    SCOPED_ARENA(arena, ARENA_BYTES);
+    return restored_read(reader, &arena, &restored) && restored.has_hosts &&
+           !reader_has_prefix(reader, &adopted);
 }
 
 /* A key of its own, so that the upgrade of a cluster that was restored long ago turns no flag off. */
@@ -187,14 +175,12 @@ static bool visit_switch(void *context, struct span key, struct span value)
 {
     const struct switch_walk *walk = context;
     struct kill_switch one;
-    struct arena arena;
     (void)value;
-    arena_init(&arena, SWITCH_ARENA_BYTES);
+    SCOPED_ARENA(arena, SWITCH_ARENA_BYTES);
     const char *name = arena_text(&arena, (const char *)key.data + 1, key.bytes - 1);
     if (kill_switch_read(view_reader(walk->view), name, &arena, &one) && !one.built_in &&
         kill_switch_has_flags(&one))
         walk->visit(walk->context, &one);
-    arena_done(&arena);
     return true;
 }
 
@@ -229,8 +215,7 @@ enum error_code adoption_prepare_restore(struct fsm *fsm, struct error *error)
                                       .moment_ms =
                                           meta->moment_ms > meta->time_ms ? meta->moment_ms : meta->time_ms,
                                       .has_hosts = host_any(view_reader(view))};
-    struct bytes packed;
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     schema_pack(&restored_schema, &restored, &packed);
     view_scan(view, &adopted, false, delete_key, batch);
     kv_batch_put(batch, store_key_span(&key), bytes_span(&packed));
@@ -243,7 +228,6 @@ enum error_code adoption_prepare_restore(struct fsm *fsm, struct error *error)
     if (code == ERROR_OK)
         code = kv_write(store_kv(fsm_store(fsm)), batch, (struct kv_write_options){0}, error);
     kv_batch_free(batch);
-    bytes_done(&packed);
     return code;
 }
 

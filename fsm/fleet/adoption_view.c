@@ -33,14 +33,12 @@ struct comparison {
 static void compare_artifact(struct comparison *self, const char *artifact)
 {
     struct version_difference difference;
-    struct arena arena;
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     if (plan_find_difference(self->reader, self->host->host_id, artifact, &arena, &difference)) {
         self->count++;
         if (self->visit != NULL)
             self->visit(self->context, &difference);
     }
-    arena_done(&arena);
 }
 
 uint32_t adoption_find_differences(struct reader reader, const struct host *host,

@@ -25,14 +25,12 @@ uint64_t held_question_find(struct reader reader, const struct host *host, const
 uint64_t held_question_find_newest(struct reader reader, const char *host_id)
 {
     uint64_t newest = 0;
-    struct arena arena;
     struct host host;
-    arena_init(&arena, HOST_ARENA_BYTES);
+    SCOPED_ARENA(arena, HOST_ARENA_BYTES);
     const bool is_known = host_read(reader, host_id, &arena, &host);
     for (size_t i = 0; is_known && i < host.artifact_count; i++) {
         const uint64_t question = held_question_find(reader, &host, &host.artifacts[i]);
         newest = question > newest ? question : newest;
     }
-    arena_done(&arena);
     return newest;
 }

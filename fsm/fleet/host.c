@@ -417,16 +417,14 @@ static bool count_host(void *context, struct span key, struct span value)
 {
     uint64_t *tally = context;
     struct host host;
-    struct arena one;
     struct error error = {0};
     (void)key;
-    arena_init(&one, HOST_ARENA_BYTES);
+    SCOPED_ARENA(one, HOST_ARENA_BYTES);
     if (schema_unpack(&host_schema, value, &one, &host, &error) ==
         ERROR_OK) { /* who needs a damaged one says so */
         add_to_tally(tally, host_summarize(&host));
         agents_add_host(tally, agents_pack_version(host.agent_version));
     }
-    arena_done(&one);
     return true;
 }
 

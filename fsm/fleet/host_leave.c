@@ -43,11 +43,8 @@ static void write_number(struct apply *apply, struct store_key key, uint64_t num
 static uint64_t read_clock_ms(struct reader reader)
 {
     const struct store_key key = clock_key();
-    struct bytes value;
-    bytes_init(&value, 0);
-    const uint64_t clock_ms = reader_get(reader, &key, &value) ? read_number(bytes_span(&value)) : 0;
-    bytes_done(&value);
-    return clock_ms;
+    SCOPED_BYTES(value, 0);
+    return reader_get(reader, &key, &value) ? read_number(bytes_span(&value)) : 0;
 }
 
 /* A timer is never cancelled. It does nothing if the host's `silent_ms` has changed since. */

@@ -67,15 +67,13 @@ void host_counts_init(struct host_counts *self)
 /* @return an empty object for a new key, which the caller fills and lists */
 static json_t *find_row(struct host_counts *self, char kind, const char *name, const char *version)
 {
-    struct bytes key;
-    bytes_init(&key, 0);
+    SCOPED_BYTES(key, 0);
     bytes_append(&key, &kind, 1);
     bytes_append(&key, name, strlen(name) + 1);
     bytes_append_text(&key, version);
     json_t *row = json_object_getn(self->rows, (const char *)key.data, key.length);
     if (row == NULL)
         json_object_setn_new_nocheck(self->rows, (const char *)key.data, key.length, row = json_object());
-    bytes_done(&key);
     return row;
 }
 

@@ -84,15 +84,12 @@ const struct schema host_relay_order_schema =
 bool host_relay_same(const struct host_relay *a, const struct host_relay *b)
 {
     struct host_relay left = *a, right = *b;
-    struct bytes one, other;
     left.end_count = right.end_count = 0;
-    bytes_init(&one, 0);
-    bytes_init(&other, 0);
+    SCOPED_BYTES(one, 0);
+    SCOPED_BYTES(other, 0);
     schema_pack(&host_relay_schema, &left, &one);
     schema_pack(&host_relay_schema, &right, &other);
     const bool same = span_equal(bytes_span(&one), bytes_span(&other));
-    bytes_done(&one);
-    bytes_done(&other);
     return same;
 }
 

@@ -17,14 +17,12 @@ static void add_choice(const struct store_meta *meta, const struct host_relay_or
 {
     const char *time = strchr(order->order_id, '.');
     struct host_relay_target target;
-    struct arena arena;
-    arena_init(&arena, TARGET_ARENA_BYTES);
+    SCOPED_ARENA(arena, TARGET_ARENA_BYTES);
     if (time != NULL && host_relay_parse(order->resource, &arena, &target) && target.segment_id == NULL)
         json_object_update_new(json,
                                json_pack("{s:o, s:s*, s:b}", "until",
                                          json_of_time(store_wall_ms(meta, strtoull(time + 1, NULL, 10))),
                                          "stream", target.stream, "every_peer", target.peer_id == NULL));
-    arena_done(&arena);
 }
 
 struct json_t *host_relay_orders_json(struct view *view, const struct host *host,

@@ -422,12 +422,11 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
 {
     const struct reader reader = view_reader(self);
     struct host_orders orders = {0};
-    struct arena arena, one; /* of an artifact: its plans are big */
     struct host host;
     if (reader_meta(reader)->level < LEVEL_FLOOR)
         return error_set(error, ERROR_CONFLICT, "this node has no cluster yet");
-    arena_init(&arena, VIEW_ARENA_BYTES);
-    arena_init(&one, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(one, VIEW_ARENA_BYTES); /* of an artifact: its plans are big */
     orders.offers = json_array();
     const bool known = host_read(reader, report->host_id, &arena, &host);
     orders.relay_orders = known ? host_relay_orders_json(self, &host, &report->relay) : NULL;
@@ -452,8 +451,6 @@ enum error_code view_host_orders(struct view *self, const struct host_report *re
     }
     if (known && !orders.is_twin)
         orders.maintenance = maintenance_find_order(reader_meta(reader), &host, NULL, report, &orders);
-    arena_done(&one);
-    arena_done(&arena);
     const enum error_code code = view_result(self, error);
     if (code == ERROR_OK)
         *out = orders;

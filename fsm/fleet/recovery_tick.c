@@ -61,10 +61,8 @@ static void pause_plan(struct apply *apply, const char *plan_id)
 
 bool recovery_wants_tick(struct reader reader)
 {
-    struct arena arena;
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     const struct recovered last = recovered_read(reader, &arena);
-    arena_done(&arena);
     return last.after_plan != NULL || last.after_host != NULL;
 }
 

@@ -243,15 +243,13 @@ struct walk {
 static bool visit_name(void *context, struct span key, struct span value)
 {
     const struct walk *self = context;
-    struct arena arena;
     (void)value;
-    arena_init(&arena, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(arena, PLAN_LINEUP_BYTES);
     const char *name = arena_text(&arena, (const char *)key.data + self->head, key.bytes - self->head);
     const struct restarts found = restart_read_all(self->reader, strip_environment(name, &arena), &arena);
     for (const struct restart *each = found.all; each < found.all + found.count; each++)
         if (strcmp(restart_scoped_name(each, &arena), name) == 0)
             self->visit(self->context, each, &arena);
-    arena_done(&arena);
     return true;
 }
 

@@ -157,16 +157,14 @@ struct trial {
 static bool try_host(void *context, struct span key, struct span value)
 {
     struct trial *self = context;
-    struct arena one;
     struct host host;
     (void)key;
-    arena_init(&one, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(one, VIEW_ARENA_BYTES);
     const bool good = view_unpack(self->view, &host_schema, value, &one, &host);
     if (good && restart_concerns(view_reader(self->view), &self->request, &host)) {
         const char *obstacle = restart_obstacle(&host, host_artifact(&host, self->request.artifact));
         restart_name(obstacle == NULL ? &self->meant : &self->skipped, host.host_id, obstacle, self->arena);
     }
-    arena_done(&one);
     return good;
 }
 
@@ -193,13 +191,10 @@ static enum error_code try_restart(struct trial *self, json_t **out, struct erro
 enum error_code view_restart_trial(struct view *self, const struct restart_request *request, json_t **out,
                                    struct error *error)
 {
-    struct arena arena;
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     struct trial trial = {.view = self, .arena = &arena};
-    arena_init(&arena, VIEW_ARENA_BYTES);
     trial.request = restart_complete(view_reader(self), request, &arena);
-    const enum error_code code = try_restart(&trial, out, error);
-    arena_done(&arena);
-    return code;
+    return try_restart(&trial, out, error);
 }
 
 /* --- what these answers are made of --- */

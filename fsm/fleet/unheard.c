@@ -22,17 +22,14 @@ static bool visit_key(void *context, struct span key, struct span value)
 {
     const struct host_walk *walk = context;
     struct host host;
-    struct arena arena;
     (void)value;
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     const char *host_id =
         arena_text(&arena, (const char *)key.data + walk->prefix_bytes, key.bytes - walk->prefix_bytes);
     const struct reader reader = view_reader(walk->view);
     const bool has_record =
         host_read(reader, host_id, &arena, &host) || host_read_forgotten(reader, host_id, &arena, &host);
-    const bool continues = !has_record || walk->visit(walk->context, &host);
-    arena_done(&arena);
-    return continues;
+    return !has_record || walk->visit(walk->context, &host);
 }
 
 static bool mark_host(void *batch, const struct host *host)

@@ -85,10 +85,8 @@ uint32_t incident_count_things(const struct incident *self, enum thing kind)
 
 static bool check_thing(struct apply *apply, enum thing kind, const char *name)
 {
-    struct arena one;
-    arena_init(&one, INCIDENT_ARENA_BYTES);
+    SCOPED_ARENA(one, INCIDENT_ARENA_BYTES);
     const bool exists = wide_name_valid(name) && things[kind].exists(apply_reader(apply), name, &one);
-    arena_done(&one);
     if (!exists)
         apply_refuse(apply, things[kind].missing, "there is no %s \"%.128s\" to attach", things[kind].word,
                      name);
@@ -127,13 +125,11 @@ bool attachment_read(struct apply *apply, const char *text, struct attachment *o
 /* @return NULL: there is no such plan */
 static const char *artifact_of(struct reader reader, const char *plan_id, char out[NAME_BYTES_MAX + 1])
 {
-    struct arena one;
     struct plan plan;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const bool found = plan_read_alone(reader, plan_id, &one, &plan);
     if (found)
         text_print(out, NAME_BYTES_MAX + 1, "%s", plan.artifact.name);
-    arena_done(&one);
     return found ? out : NULL;
 }
 

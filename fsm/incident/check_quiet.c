@@ -69,12 +69,10 @@ static void note_host(void *context, const struct plan_node *node, const struct 
 
 static void look_at_host(struct inquiry *self, const char *host_id, void *context)
 {
-    struct arena one;
     struct host host;
-    arena_init(&one, INCIDENT_ARENA_BYTES);
+    SCOPED_ARENA(one, INCIDENT_ARENA_BYTES);
     if (host_read(self->reader, host_id, &one, &host))
         note_host(context, NULL, &host);
-    arena_done(&one);
 }
 
 /* --- the trail --- */
@@ -127,16 +125,14 @@ static void read_outages(struct inquiry *self, struct calm *calm, const char *ar
 /* A monitor that stays degraded leaves no further record. */
 static void look_at_monitor(struct inquiry *self, struct calm *calm, const char *plan_id)
 {
-    struct arena one;
     struct monitor monitor;
-    arena_init(&one, INCIDENT_ARENA_BYTES);
+    SCOPED_ARENA(one, INCIDENT_ARENA_BYTES);
     const bool found = monitor_read(self->reader, plan_id, &one, &monitor);
     for (size_t i = 0; found && i < monitor.watch.window_count; i++)
         if (monitor.watch.window[i].decision != MONITOR_HEALTHY)
             note_trouble(self, calm,
                          store_wall_ms(reader_meta(self->reader), monitor.watch.window[i].time_ms), 0,
                          "A health check failed in", plan_id);
-    arena_done(&one);
 }
 
 static void look_at_plan(struct inquiry *self, const char *plan_id, void *context)

@@ -135,14 +135,12 @@ void checks_evaluate(struct reader reader, const struct incident *incident, bool
     arena_init(&self.last_record, INCIDENT_ARENA_BYTES);
     arena_init(&self.last_plan, INCIDENT_ARENA_BYTES);
     for (size_t i = 0; i < CHECK_COUNT; i++) {
-        struct arena one;
-        arena_init(&one, INCIDENT_ARENA_BYTES);
+        SCOPED_ARENA(one, INCIDENT_ARENA_BYTES);
         self.arena = &one;
         incident_checks[i].evaluate(&self);
         out[i] = inquiry_take(&self);
         if (out[i].answer == ANSWER_NONE)
             out[i].text = incident_checks[i].none;
-        arena_done(&one);
     }
     arena_done(&self.last_plan);
     arena_done(&self.last_record);

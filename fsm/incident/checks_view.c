@@ -41,10 +41,9 @@ static const char *name_sick_hosts(struct view *view, const struct incident *inc
 enum error_code view_incident(struct view *self, const char *id, bool cut_off,
                               const uint64_t tally[TALLY_COUNT], struct json_t **out, struct error *error)
 {
-    struct arena arena;
     struct incident incident;
     struct finding findings[CHECK_COUNT];
-    arena_init(&arena, INCIDENT_ARENA_BYTES);
+    SCOPED_ARENA(arena, INCIDENT_ARENA_BYTES);
     const bool found = incident_find(view_reader(self), id, &arena, &incident);
     if (found)
         checks_evaluate(view_reader(self), &incident, cut_off, name_sick_hosts(self, &incident, &arena),
@@ -54,6 +53,5 @@ enum error_code view_incident(struct view *self, const char *id, bool cut_off,
         *out = incident_json(&incident, findings, view_wall_ms(self));
     else if (code == ERROR_OK)
         code = error_set(error, ERROR_NOT_FOUND, "there is no incident %.128s", id);
-    arena_done(&arena);
     return code;
 }

@@ -164,22 +164,18 @@ static const char *attach_all(struct apply *apply, struct incident *self,
                               const struct incident_request *request)
 {
     struct attachment *room = arena_new(apply->arena, INCIDENT_ATTACHMENTS_MAX * sizeof *room), one;
-    struct bytes list;
     bool good = true;
     for (size_t i = 0; i < self->attached_count; i++)
         room[i] = self->attached[i];
     self->attached = room;
-    bytes_init(&list, 0);
+    SCOPED_BYTES(list, 0);
     for (size_t i = 0; good && i < request->attach_count; i++) {
         good = attachment_read(apply, request->attach[i], &one) && add_attachment(apply, self, one);
         bytes_printf(&list, "%s%s", i > 0 ? ", " : "", request->attach[i]);
     }
     for (size_t i = 0; good && i < request->file_count; i++)
         good = add_file(apply, self, &request->files[i], &list);
-    const char *text =
-        good && list.length > 0 ? arena_text(apply->arena, (const char *)list.data, list.length) : NULL;
-    bytes_done(&list);
-    return text;
+    return good && list.length > 0 ? arena_text(apply->arena, (const char *)list.data, list.length) : NULL;
 }
 
 static void attach_to_incident(struct apply *apply, const void *body)

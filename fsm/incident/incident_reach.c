@@ -56,9 +56,8 @@ static bool is_awaited(struct reader reader, const char *name, struct arena *are
 /* Lowers `first` to a switch of this incident, if one is awaited between `after` and it. */
 static void find_awaited(struct reader reader, uint64_t id, const char *after, char first[NAME_BYTES_MAX + 1])
 {
-    struct arena one;
     struct incident self = {0};
-    arena_init(&one, INCIDENT_ARENA_BYTES);
+    SCOPED_ARENA(one, INCIDENT_ARENA_BYTES);
     const size_t count = incident_read(reader, id, &one, &self) ? self.attached_count : 0;
     for (size_t i = 0; i < count; i++) {
         const char *name = attachment_thing(&self.attached[i], THING_SWITCH);
@@ -66,7 +65,6 @@ static void find_awaited(struct reader reader, uint64_t id, const char *after, c
             is_awaited(reader, name, &one, &(struct switch_reach){0}))
             text_print(first, NAME_BYTES_MAX + 1, "%s", name);
     }
-    arena_done(&one);
 }
 
 bool switch_reach_next(struct reader reader, const char *after, struct arena *arena, struct switch_reach *out)

@@ -137,14 +137,12 @@ uint64_t incident_held_ms(struct reader reader, struct arena *arena, const char 
     uint64_t ids[INCIDENTS_OPEN_MAX], held_ms = 0;
     const uint32_t count = incident_open_ids(reader, ids);
     for (uint32_t i = 0; i < count; i++) {
-        struct arena one;
         struct incident self;
-        arena_init(&one, INCIDENT_ARENA_BYTES);
+        SCOPED_ARENA(one, INCIDENT_ARENA_BYTES);
         if (incident_read(reader, ids[i], &one, &self) && (held_ms == 0 || self.since_ms < held_ms)) {
             held_ms = self.since_ms;
             *by = arena_printf(arena, "incident %" PRIu64 " is open", self.id);
         }
-        arena_done(&one);
     }
     return held_ms;
 }

@@ -112,7 +112,6 @@ struct host_walk {
 static bool visit_node(void *context, struct span key, struct span value)
 {
     struct host_walk *walk = context;
-    struct arena one;
     struct plan_node node;
     struct host host;
     (void)value;
@@ -120,11 +119,10 @@ static bool visit_node(void *context, struct span key, struct span value)
         reader_damaged(walk->reader, "a plan's index of nodes has a key without a name");
         return false;
     }
-    arena_init(&one, INCIDENT_ARENA_BYTES);
+    SCOPED_ARENA(one, INCIDENT_ARENA_BYTES);
     const char *name = arena_text(&one, (const char *)key.data + walk->head, key.bytes - walk->head);
     if (plan_node_read(walk->reader, walk->plan, name, &one, &node))
         walk->visit(walk->context, &node, host_read(walk->reader, name, &one, &host) ? &host : NULL);
-    arena_done(&one);
     return ++walk->count < walk->count_max;
 }
 

@@ -39,8 +39,7 @@ static bool take_resource(void *context, const struct audit_record *record)
 enum error_code view_incident_related(struct view *self, uint64_t since_ms, json_t **out, struct error *error)
 {
     struct search search = {.seen = json_object(), .attach = json_array()};
-    struct bytes names;
-    bytes_init(&names, 0);
+    SCOPED_BYTES(names, 0);
     for (const struct event_type *event = event_types; event->name != NULL; event++)
         if (event->attaches.kind != NULL)
             bytes_printf(&names, "%s%s", names.length > 0 ? "," : "", event->name);
@@ -54,7 +53,6 @@ enum error_code view_incident_related(struct view *self, uint64_t since_ms, json
         *out = json_pack("{s:O, s:b}", "attach", search.attach, "more", search.is_cut || next_seq != 0);
     json_decref(search.attach);
     json_decref(search.seen);
-    bytes_done(&names);
     return code;
 }
 

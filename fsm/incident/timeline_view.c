@@ -224,17 +224,15 @@ static void find_beginning(struct timeline *self)
 
 static json_t *fill_page(struct timeline *self, uint32_t limit)
 {
-    struct arena one;
     bool more = true;
     self->items = json_array();
     self->resource = arena_printf(self->arena, "%" PRIu64, self->incident->id);
     scope_init(&self->scope, view_reader(self->view), self->incident, self->arena);
     find_beginning(self);
     find_note(self);
-    arena_init(&one, INCIDENT_ARENA_BYTES);
+    SCOPED_ARENA(one, INCIDENT_ARENA_BYTES);
     for (uint32_t i = 0; i < PAGE_RECORDS_MAX && add_next(self, limit, &one, &more); i++)
         arena_clear(&one);
-    arena_done(&one);
     end_fold(self);
     const struct place *next = &self->place;
     return json_pack("{s:o, s:s?}", "items", self->items, "next_cursor",

@@ -47,15 +47,13 @@ static bool compare_flag(void *context, struct span key, struct span value)
     struct relabelling *self = context;
     const struct reader reader = self->telling->before;
     struct flag from, to;
-    struct arena one;
     (void)value;
-    arena_init(&one, APPLY_PART_BYTES);
+    SCOPED_ARENA(one, APPLY_PART_BYTES);
     const char *name = arena_text(&one, (const char *)key.data + 1, key.bytes - 1);
     if (flag_read(reader, environment_qualify(&self->all, self->from, name, &one), &one, &from) &&
         flag_read(reader, environment_qualify(&self->all, self->to, name, &one), &one, &to) &&
         !span_equal(from.value, to.value) && self->flag_count++ < FLAGS_NAMED_MAX)
         self->flags[self->flag_count - 1] = arena_printf(self->telling->arena, "%s", name);
-    arena_done(&one);
     return true;
 }
 

@@ -67,9 +67,8 @@ static bool visit_node(void *context, struct span key, struct span value)
     struct forecast *self = context;
     struct undo *undo = &self->undo;
     struct plan_node node;
-    struct arena one;
     (void)key;
-    arena_init(&one, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(one, PLAN_LINEUP_BYTES);
     const bool whole = plan_node_unpack(undo->reader, self->plan, value, &one, &node);
     if (whole && (node.exposed || node.state == NODE_ACTIVATED || node.state == NODE_REVERT_OFFERED ||
                   node.state == NODE_REVERT_FAILED)) {
@@ -80,7 +79,6 @@ static bool visit_node(void *context, struct span key, struct span value)
             follow_host(self, &node, &one);
         }
     }
-    arena_done(&one);
     return whole && !undo->is_cut;
 }
 

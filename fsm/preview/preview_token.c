@@ -117,14 +117,12 @@ static uint64_t hosts_reached(const struct plan *plan)
 static void add_siblings(struct facts *self, const char *artifact)
 {
     const char *plan_ids[PLAN_STARTED_MAX];
-    struct arena one;
     struct plan plan;
     const uint32_t count = plan_started(self->reader, artifact, self->arena, PLAN_STARTED_MAX, plan_ids);
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     for (uint32_t i = 0; i < count; i++, arena_clear(&one))
         if (plan_read_alone(self->reader, plan_ids[i], &one, &plan))
             bytes_printf(&self->text, "\nbeside %s %" PRIu64, plan.plan_id, plan.revision);
-    arena_done(&one);
 }
 
 static void add_plan_facts(struct facts *self)

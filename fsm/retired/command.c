@@ -59,14 +59,13 @@ static bool is_overstep(const struct command *command, const struct audit_record
 bool retired_would_overstep(struct store *store, const struct command *command,
                             struct retired_records recorded)
 {
-    struct arena arena;
     struct result result;
     bool would = false;
     /* A host without an agent sends its report only once, and most reports leave no record. */
     if (command->type == &rollout_node_command)
         return false;
     const uint64_t first_seq = store_meta(store)->audit_seq + 1;
-    arena_init(&arena, ANSWER_ARENA_BYTES + AUDIT_ARENA_BYTES);
+    SCOPED_ARENA(arena, ANSWER_ARENA_BYTES + AUDIT_ARENA_BYTES);
     store_begin(store);
     command_try(store, &arena, command, &result);
     for (uint64_t seq = first_seq; seq <= store_meta(store)->audit_seq && !would; seq++) {
@@ -77,7 +76,6 @@ bool retired_would_overstep(struct store *store, const struct command *command,
                 is_overstep(command, &today, recorded);
     }
     store_abandon(store);
-    arena_done(&arena);
     return would;
 }
 

@@ -32,11 +32,8 @@ enum error_code converted_mark(struct fsm *fsm, struct error *error)
 static uint32_t read_mark(struct view *view)
 {
     const struct store_key key = mark_key();
-    struct bytes value;
-    bytes_init(&value, 0);
-    const uint32_t level = view_get(view, &key, &value) && value.length == 4 ? get_u32(value.data) : 0;
-    bytes_done(&value);
-    return level;
+    SCOPED_BYTES(value, 0);
+    return view_get(view, &key, &value) && value.length == 4 ? get_u32(value.data) : 0;
 }
 
 uint32_t converted_stamp_level(struct fsm *fsm)
@@ -49,13 +46,10 @@ uint32_t converted_stamp_level(struct fsm *fsm)
 
 static bool is_command(const struct entry *entry, const struct command_type *type)
 {
-    struct arena arena;
     struct command command;
-    arena_init(&arena, COMMAND_ARENA_BYTES);
-    const bool is = entry->type == ENTRY_COMMAND &&
-                    command_decode(entry->data, &arena, &command, NULL) == ERROR_OK && command.type == type;
-    arena_done(&arena);
-    return is;
+    SCOPED_ARENA(arena, COMMAND_ARENA_BYTES);
+    return entry->type == ENTRY_COMMAND && command_decode(entry->data, &arena, &command, NULL) == ERROR_OK &&
+           command.type == type;
 }
 
 bool converted_is_missed(struct fsm *fsm, const struct entry *entries, uint32_t count)
@@ -78,10 +72,7 @@ bool converted_is_missed(struct fsm *fsm, const struct entry *entries, uint32_t 
 bool converted_has_old_leader(struct view *view)
 {
     const uint32_t level = read_mark(view);
-    struct arena arena;
     struct epoch epoch;
-    arena_init(&arena, EPOCH_ARENA_BYTES);
-    const bool has = level != 0 && epoch_last(view_reader(view), &arena, &epoch) && epoch.level < level;
-    arena_done(&arena);
-    return has;
+    SCOPED_ARENA(arena, EPOCH_ARENA_BYTES);
+    return level != 0 && epoch_last(view_reader(view), &arena, &epoch) && epoch.level < level;
 }

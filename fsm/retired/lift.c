@@ -24,16 +24,13 @@ bool retired_is_state(struct fsm *fsm)
 
 bool retired_is_founding(struct fsm *fsm, const struct entry *entry)
 {
-    struct arena arena;
     struct command command;
     if (store_meta(fsm_store(fsm))->audit_seq != 0 || entry->type != ENTRY_COMMAND)
         return false;
-    arena_init(&arena, COMMAND_ARENA_BYTES);
-    const bool is = command_decode(entry->data, &arena, &command, NULL) == ERROR_OK &&
-                    command.type == &leader_elected_command &&
-                    ((const struct leader_elected *)command.body)->level < LEVEL_FLOOR;
-    arena_done(&arena);
-    return is;
+    SCOPED_ARENA(arena, COMMAND_ARENA_BYTES);
+    return command_decode(entry->data, &arena, &command, NULL) == ERROR_OK &&
+           command.type == &leader_elected_command &&
+           ((const struct leader_elected *)command.body)->level < LEVEL_FLOOR;
 }
 
 /* The earlier release may have begun this migration. Moving a record twice does no harm, so its progress is dropped. */

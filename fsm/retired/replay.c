@@ -121,8 +121,7 @@ static enum error_code apply_entry(struct replay *self, const struct entry *entr
 static enum error_code replay_command(struct replay *self, struct entry entry, struct error *error)
 {
     const struct retired_records *recorded = &self->recorded;
-    struct bytes translated;
-    bytes_init(&translated, 0);
+    SCOPED_BYTES(translated, 0);
     enum error_code code = retired_translate(&self->command, &translated, error);
     if (translated.length > 0)
         entry.data = bytes_span(&translated);
@@ -133,7 +132,6 @@ static enum error_code replay_command(struct replay *self, struct entry entry, s
         entry = (struct entry){.index = entry.index, .term = entry.term, .type = ENTRY_BARRIER};
     if (code == ERROR_OK)
         code = apply_entry(self, &entry, error);
-    bytes_done(&translated);
     return code == ERROR_OK && recorded->all != NULL ? follow_records(self, error) : code;
 }
 
@@ -145,15 +143,12 @@ enum error_code retired_replay(struct fsm *fsm, const struct entry *entry, const
                           .recorded = {records, records != NULL ? count : 0},
                           .before = {.seq = meta->audit_seq, .anchored = true},
                           .result = result};
-    struct arena arena;
     memcpy(self.before.hash, meta->audit_hash, DIGEST_BYTES);
     *result = (struct result){.index = entry->index};
-    arena_init(&arena, COMMAND_ARENA_BYTES);
+    SCOPED_ARENA(arena, COMMAND_ARENA_BYTES);
     /* fsm_apply() says what is wrong with a command that can't be read. */
-    const enum error_code code =
-        entry->type == ENTRY_COMMAND && command_decode(entry->data, &arena, &self.command, NULL) == ERROR_OK
-            ? replay_command(&self, *entry, error)
-            : apply_entry(&self, entry, error);
-    arena_done(&arena);
-    return code;
+    return entry->type == ENTRY_COMMAND &&
+                   command_decode(entry->data, &arena, &self.command, NULL) == ERROR_OK
+               ? replay_command(&self, *entry, error)
+               : apply_entry(&self, entry, error);
 }

@@ -223,13 +223,11 @@ static bool wants_topic(const struct alert_target *target, const char *topic)
 static bool wants_environment(struct reader reader, const struct alert_target *target,
                               const struct audit_record *record)
 {
-    struct arena arena;
     if (target->scope_count == 0)
         return true;
-    arena_init(&arena, RECORD_ARENA_BYTES);
+    SCOPED_ARENA(arena, RECORD_ARENA_BYTES);
     const struct environments all = environments_read(reader, &arena);
     const uint32_t wanted = environment_of_labels(&all, target->scope, target->scope_count);
-    arena_done(&arena);
     return wanted == alert_environment(reader, record);
 }
 
@@ -290,13 +288,11 @@ static const struct alert_kind *look_at_record(struct reader reader, const struc
     const struct store_key key = store_key_u64('a', seq);
     const struct alert_kind *kind = NULL;
     struct audit_record record;
-    struct arena one; /* many may be looked at, and only one is kept */
-    arena_init(&one, RECORD_ARENA_BYTES);
+    SCOPED_ARENA(one, RECORD_ARENA_BYTES); /* many may be looked at, and only one is kept */
     if (reader_get_record(reader, &key, &audit_schema, &one, &record))
         kind = alert_kind_of(&record);
     if (kind && (!alert_wants(reader, target, kind, &record) || is_covered(target, &record)))
         kind = NULL;
-    arena_done(&one);
     return kind && reader_get_record(reader, &key, &audit_schema, arena, out) ? kind : NULL;
 }
 

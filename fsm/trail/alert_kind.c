@@ -44,9 +44,8 @@ static const char *find_plan_id(const struct audit_record *record, struct arena 
 uint32_t alert_environment(struct reader reader, const struct audit_record *record)
 {
     uint32_t found = PRODUCTION;
-    struct arena arena;
     struct plan plan;
-    arena_init(&arena, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(arena, PLAN_ARENA_BYTES);
     const struct environments all = environments_read(reader, &arena);
     if (all.count > 0 && record->resource != NULL && record->resource_type != NULL) {
         const char *plan_id = find_plan_id(record, &arena);
@@ -56,7 +55,6 @@ uint32_t alert_environment(struct reader reader, const struct audit_record *reco
                  text_same(record->resource_type, "attention"))
             found = environment_of_name(&all, record->resource);
     }
-    arena_done(&arena);
     return found < all.count ? found : PRODUCTION;
 }
 

@@ -188,10 +188,9 @@ static const char *add_halts(struct reader reader, struct alert_halt halt, const
                              struct arena *arena, struct alert_halt *out, uint32_t *count)
 {
     const char *plan_ids[PLAN_STARTED_MAX], *why = NULL;
-    struct arena ids, one;
     struct plan plan;
-    arena_init(&ids, PLAN_ARENA_BYTES);
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(ids, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const uint32_t plans =
         name_valid(halt.artifact) ? plan_started(reader, halt.artifact, &ids, PLAN_STARTED_MAX, plan_ids) : 0;
     for (uint32_t i = 0;
@@ -203,8 +202,6 @@ static const char *add_halts(struct reader reader, struct alert_halt halt, const
                                                   arena_printf(arena, "%s", plan.plan_id), i == 0};
         arena_clear(&one);
     }
-    arena_done(&one);
-    arena_done(&ids);
     return plans > 0 ? why : arena_printf(arena, "artifact \"%.128s\" has no rollout", halt.artifact);
 }
 

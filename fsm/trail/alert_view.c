@@ -12,12 +12,11 @@
 /** How many alerts it has yet to get, and since when. */
 static void add_waiting(json_t *json, struct view *view, const struct alert_target *target)
 {
-    struct arena one;
     struct audit_record record;
     uint64_t after = target->delivered;
     uint32_t count = 0;
     char since[TIME_TEXT_BYTES] = "";
-    arena_init(&one, RECORD_ARENA_BYTES);
+    SCOPED_ARENA(one, RECORD_ARENA_BYTES);
     while (!target->off && count < WAITING_MAX &&
            alert_next(view_reader(view), target, &after, &one, &record)) {
         if (count++ == 0)
@@ -25,7 +24,6 @@ static void add_waiting(json_t *json, struct view *view, const struct alert_targ
         after = record.seq;
         arena_clear(&one);
     }
-    arena_done(&one);
     json_object_set_new(json, "waiting", json_integer(count));
     json_object_set_new(json, "waiting_since", count > 0 ? json_string(since) : json_null());
 }

@@ -104,12 +104,10 @@ static const struct schema hashed_schema = {
 
 void audit_hash(const struct audit_record *record, uint8_t out[DIGEST_BYTES])
 {
-    struct bytes packed;
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     schema_pack(&hashed_schema, record, &packed);
     CHECK(!packed.overflow, "an audit record of %zu bytes", packed.length);
     hash_once(packed.data, packed.length, out);
-    bytes_done(&packed);
 }
 
 bool audit_seal(const struct audit_record *record, uint8_t hash[DIGEST_BYTES], struct bytes *out)

@@ -182,14 +182,12 @@ static bool scan_row(void *context, struct span key, struct span value)
 static void scan_last_block(struct scan *self)
 {
     struct store_key key = *self->prefix;
-    struct bytes value;
     if (self->stopped || self->range.limit % BLOCK_RECORDS == 0)
         return;
     store_key_append_u64(&key, block_last(self->range.limit));
-    bytes_init(&value, 0);
+    SCOPED_BYTES(value, 0);
     if (reader_get(self->reader, &key, &value))
         (void)scan_row(self, store_key_span(&key), bytes_span(&value));
-    bytes_done(&value);
 }
 
 static void scan_rows(struct scan *self)

@@ -64,10 +64,9 @@ static struct store_key anchor_key(void)
 
 bool audit_anchor_read(struct reader reader, struct audit_anchor *out)
 {
-    struct arena arena;
     struct anchor_row row;
     const struct store_key key = anchor_key();
-    arena_init(&arena, 64u * 1024u);
+    SCOPED_ARENA(arena, 64u * 1024u);
     *out = (struct audit_anchor){0};
     const bool there = reader_get_record(reader, &key, &audit_anchor_schema, &arena, &row);
     if (there) {
@@ -79,7 +78,6 @@ bool audit_anchor_read(struct reader reader, struct audit_anchor *out)
                                      .swept_seq = row.swept_seq};
         memcpy(out->hash, row.hash.data, DIGEST_BYTES);
     }
-    arena_done(&arena);
     return there;
 }
 
@@ -351,11 +349,9 @@ enum error_code view_audit_prune(struct view *self, const struct audit_prune *bo
                                  struct error *error)
 {
     struct cut cut;
-    struct arena arena;
-    struct bytes packed;
     const char *why = "";
-    arena_init(&arena, SCRATCH_BYTES);
-    bytes_init(&packed, 0);
+    SCOPED_ARENA(arena, SCRATCH_BYTES);
+    SCOPED_BYTES(packed, 0);
     const enum result_code result = find_cut(view_reader(self), &arena, body, &cut, &why);
     enum error_code code = view_result(self, error);
     if (code == ERROR_OK && result != RESULT_OK)
@@ -364,8 +360,6 @@ enum error_code view_audit_prune(struct view *self, const struct audit_prune *bo
         answer_prune(&packed, &cut);
         code = value_to_json(bytes_span(&packed), out, error);
     }
-    bytes_done(&packed);
-    arena_done(&arena);
     return code;
 }
 

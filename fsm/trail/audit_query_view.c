@@ -49,15 +49,13 @@ static bool query_seq(void *context, uint64_t seq)
 {
     struct query *query = context;
     const struct store_key record_key = store_key_u64('a', seq);
-    struct bytes record;
-    bytes_init(&record, 0);
+    SCOPED_BYTES(record, 0);
     bool more = view_get(query->view, &record_key, &record);
     if (more)
         more = query_value(query, bytes_span(&record));
     else
         view_fail(query->view, ERROR_CORRUPT, "audit record %llu is in an index and not in the trail",
                   (unsigned long long)seq);
-    bytes_done(&record);
     return more;
 }
 
@@ -252,11 +250,10 @@ static bool query_family(struct query *query, struct seq_range range, bool oldes
     const bool by_resource = resource && resource[0] != '\0' && strlen(resource) <= PRINCIPAL_BYTES_MAX;
     const char *actor = query->filter->actor;
     const bool by_actor = actor && strlen(actor) <= PRINCIPAL_BYTES_MAX;
-    struct arena arena;
     struct family family = {.count = 0};
     if (!by_resource && !by_actor && !(names && record_names_next(names)))
         return false;
-    arena_init(&arena, FAMILY_ARENA_BYTES);
+    SCOPED_ARENA(arena, FAMILY_ARENA_BYTES);
     if (by_resource)
         family_find(query->view, &arena, resource, range, &family);
     else if (names && record_names_next(names))
@@ -265,7 +262,6 @@ static bool query_family(struct query *query, struct seq_range range, bool oldes
         family_of_spellings(query->view, &arena, INDEX_ACTOR, actor, range, &family);
     if (!family.more)
         family_visit(query, &family, oldest_first);
-    arena_done(&arena);
     return !family.more;
 }
 

@@ -55,12 +55,10 @@ uint64_t audit_append(struct store *store, struct arena *arena, const struct aud
     whole.seq = meta->audit_seq + 1;
     whole.prev_hash = span_of(meta->audit_hash, DIGEST_BYTES);
 
-    struct bytes packed;
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     const bool fits = audit_seal(&whole, hash, &packed);
     const struct store_key key = store_key_u64('a', whole.seq);
     store_put_packed(store, &key, &audit_schema, bytes_span(&packed), fits);
-    bytes_done(&packed);
     index_add(store, &whole);
 
     meta->audit_seq = whole.seq;
@@ -70,17 +68,15 @@ uint64_t audit_append(struct store *store, struct arena *arena, const struct aud
 
 void audit_remove(struct store *store, uint64_t seq)
 {
-    struct arena arena;
     struct audit_record record;
     const struct store_key key = store_key_u64('a', seq);
-    arena_init(&arena, AUDIT_ARENA_BYTES);
+    SCOPED_ARENA(arena, AUDIT_ARENA_BYTES);
     if (store_get_record(store, &key, &audit_schema, &arena, &record)) {
         store_delete(store, &key);
         index_remove(store, &record);
     } else {
         fail_missing((struct reader){.store = store}, seq);
     }
-    arena_done(&arena);
 }
 
 /* --- finding one record --- */
@@ -126,8 +122,7 @@ uint64_t audit_last_named(struct reader reader, const char *event_name, uint64_t
 /* In a stretch without a clock that was set. */
 static uint64_t seq_at(struct reader reader, uint64_t low, uint64_t high, uint64_t time_ms)
 {
-    struct arena arena;
-    arena_init(&arena, AUDIT_ARENA_BYTES);
+    SCOPED_ARENA(arena, AUDIT_ARENA_BYTES);
     while (low < high) {
         const uint64_t middle = low + (high - low) / 2;
         const struct store_key key = store_key_u64('a', middle);
@@ -142,7 +137,6 @@ static uint64_t seq_at(struct reader reader, uint64_t low, uint64_t high, uint64
         }
         arena_clear(&arena);
     }
-    arena_done(&arena);
     return low;
 }
 

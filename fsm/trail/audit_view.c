@@ -130,14 +130,12 @@ static void csv_cell(struct bytes *out, const char *text, char after)
  */
 static void csv_text(struct bytes *out, const char *text, bool raw)
 {
-    struct bytes safe;
-    bytes_init(&safe, 0);
+    SCOPED_BYTES(safe, 0);
     if (!raw && text && *text && strchr("=+-@\t\r", *text))
         bytes_append_text(&safe, "'");
     bytes_append_text(&safe, text_or_empty(text));
     bytes_append(&safe, "", 1);
     csv_cell(out, (const char *)safe.data, ',');
-    bytes_done(&safe);
 }
 
 static void csv_number(struct bytes *out, uint64_t number)
@@ -156,9 +154,8 @@ static void csv_hash(struct bytes *out, struct span hash, char after)
 static void csv_record(const struct audit_record *record, bool raw, struct bytes *out)
 {
     char time[TIME_TEXT_BYTES];
-    struct bytes fields;
     time_format(record->timestamp, time);
-    bytes_init(&fields, 0);
+    SCOPED_BYTES(fields, 0);
     append_json(&fields, fields_json(record));
     bytes_append(&fields, "", 1);
 
@@ -180,7 +177,6 @@ static void csv_record(const struct audit_record *record, bool raw, struct bytes
     csv_text(out, record->request_id, raw);
     csv_hash(out, record->prev_hash, ',');
     csv_hash(out, record->hash, '\n');
-    bytes_done(&fields);
 }
 
 /* --- decisions to roll back --- */

@@ -125,10 +125,9 @@ const char *record_text(const struct audit_record *record, struct arena *arena)
 const char *record_text_of_flags(const struct audit_record *record, const struct flag_change_name *change,
                                  struct arena *arena)
 {
-    struct bytes text;
     size_t before_part = 0;
     bool part_is_whole = true;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     for (const char *at = pattern_of(record); *at != '\0'; at++) {
         if (*at == '[') {
             before_part = text.length;
@@ -147,9 +146,7 @@ const char *record_text_of_flags(const struct audit_record *record, const struct
             bytes_append(&text, at, 1);
         }
     }
-    const char *out = arena_text(arena, (const char *)text.data, text.length);
-    bytes_done(&text);
-    return out;
+    return arena_text(arena, (const char *)text.data, text.length);
 }
 
 /* --- names --- */

@@ -7,16 +7,13 @@
 
 const char *view_name_staged_flags(struct view *view, const char *plan_id, struct arena *arena)
 {
-    struct arena one;
     struct plan plan;
     if (!name_valid(plan_id) || strncmp(plan_id, STAGED_PLAN_ID, strlen(STAGED_PLAN_ID)) != 0)
         return NULL;
-    arena_init(&one, PLAN_ARENA_BYTES);
-    const char *flags = plan_read_alone(view_reader(view), plan_id, &one, &plan) && plan_stages_flags(&plan)
-                            ? arena_printf(arena, "%s", plan.artifact.version)
-                            : NULL;
-    arena_done(&one);
-    return flags;
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
+    return plan_read_alone(view_reader(view), plan_id, &one, &plan) && plan_stages_flags(&plan)
+               ? arena_printf(arena, "%s", plan.artifact.version)
+               : NULL;
 }
 
 const char *view_record_text(struct view *view, const struct audit_record *record, struct arena *arena)

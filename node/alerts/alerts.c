@@ -157,11 +157,10 @@ static bool reveals(const struct bytes *text, const char *secret)
 static void quote(const struct test *test, const struct outside_answer *answer, char out[ANSWER_BYTES + 1])
 {
     const size_t length = answer->body.bytes < ANSWER_BYTES ? answer->body.bytes : ANSWER_BYTES;
-    struct bytes whole;
     out[0] = '\0';
     if (answer->status < 300 || length == 0)
         return;
-    bytes_init(&whole, 0);
+    SCOPED_BYTES(whole, 0);
     bytes_append(&whole, answer->body.data, answer->body.bytes);
     bytes_append(&whole, "", 1);
     if (!reveals(&whole, test->hidden) && !reveals(&whole, test->secret)) {
@@ -170,7 +169,6 @@ static void quote(const struct test *test, const struct outside_answer *answer, 
         utf8_mend(out);
         text_disarm(out);
     }
-    bytes_done(&whole);
 }
 
 /** Ends the test: whoever asks for it, also a second time, is answered from here. */
@@ -205,7 +203,6 @@ static void send_test(struct operation *operation, const struct alert_target *ta
     const struct service *service = self->service;
     struct test *test = free_test(self);
     char id[EVENT_ID_BYTES];
-    struct bytes body;
     const char *host = strstr(target->url, "//") + 2;
     snprintf(id, sizeof id, "test-%.40s", operation->request_id);
     const struct event event = {.id = id,
@@ -215,7 +212,7 @@ static void send_test(struct operation *operation, const struct alert_target *ta
                                 .text = "This is a test. Alerts of the cluster arrive here.",
                                 .link = event_link(view, NULL, arena),
                                 .time_ms = clock_wall_ms(&service->clock)};
-    bytes_init(&body, 0);
+    SCOPED_BYTES(body, 0);
     event_write(&event, target, view, service->now.cluster_id, &body);
     if (!test || !event_post(self->outside, target, id, bytes_span(&body),
                              &(struct event_wait){TEST_MS, on_tested, test})) {
@@ -229,7 +226,6 @@ static void send_test(struct operation *operation, const struct alert_target *ta
         snprintf(test->secret, sizeof test->secret, "%s", target->secret ? target->secret : "");
         operation_begin(operation, test_steps);
     }
-    bytes_done(&body);
 }
 
 void alert_test_run(struct operation *operation)
@@ -244,8 +240,7 @@ void alert_test_run(struct operation *operation)
         return;
     }
     const char *name = name_of(operation);
-    struct arena arena;
-    arena_init(&arena, TEST_ARENA);
+    SCOPED_ARENA(arena, TEST_ARENA);
     struct alert_target *targets = arena_new(&arena, ALERT_TARGETS_MAX * sizeof *targets), *found = NULL;
     struct view *view = state_view(self->service->state);
     const uint32_t count = alert_targets(view_reader(view), &arena, targets);
@@ -260,7 +255,6 @@ void alert_test_run(struct operation *operation)
         operation_refuse(operation, 404, "alert_target_not_found", "there is no alert target \"%.128s\"",
                          name);
     state_view_close(self->service->state, view);
-    arena_done(&arena);
 }
 
 /* --- turns --- */

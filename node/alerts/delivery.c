@@ -215,7 +215,6 @@ static void hand_over(struct delivery *self, struct courier *courier, const stru
                       const struct alert_kind *kind, const struct audit_record *record, struct view *view,
                       const char *cluster_id, struct arena *arena)
 {
-    struct bytes body;
     char id[EVENT_ID_BYTES];
     event_id(record, id);
     const uint64_t worsening =
@@ -234,7 +233,7 @@ static void hand_over(struct delivery *self, struct courier *courier, const stru
                                 .lost_at = audit_field(record, "lost_at"),
                                 .time_ms = record->timestamp,
                                 .record = record};
-    bytes_init(&body, 0);
+    SCOPED_BYTES(body, 0);
     event_write(&event, target, view, cluster_id, &body);
     const struct delivery_letter letter = {.target = target, .id = id, .body = bytes_span(&body)};
     if (self->ports.post(self->ports.context, (uint32_t)(courier - self->couriers), &letter)) {
@@ -242,7 +241,6 @@ static void hand_over(struct delivery *self, struct courier *courier, const stru
         courier->resolves = worsening != record->seq ? worsening : 0;
         courier->tries++;
     }
-    bytes_done(&body);
 }
 
 /* The alert waits as for a target that is down: the key may be on its way to this node, or the target is added again. */
@@ -387,8 +385,7 @@ static void search(struct delivery *self, struct view *view, struct arena *arena
 void delivery_turn(struct delivery *self, struct view *view, const char *cluster_id, uint64_t now_ms,
                    uint64_t wall_ms)
 {
-    struct arena arena;
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     struct alert_target *targets = arena_new(&arena, ALERT_TARGETS_MAX * sizeof *targets);
     const uint32_t count = alert_targets(view_reader(view), &arena, targets);
     let_go(self, targets, count);
@@ -401,7 +398,6 @@ void delivery_turn(struct delivery *self, struct view *view, const char *cluster
     propose(self, now_ms);
     self->index = view_index(view);
     self->looked = true;
-    arena_done(&arena);
 }
 
 struct delivery *delivery_open(const struct delivery_ports *ports)

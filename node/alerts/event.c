@@ -148,12 +148,10 @@ static bool look_for_open(void *context, uint64_t seq)
     const struct store_key key = store_key_u64('a', seq);
     const struct alert_kind *kind = NULL;
     struct audit_record record;
-    struct arena arena;
-    arena_init(&arena, RECORD_BYTES_MAX);
+    SCOPED_ARENA(arena, RECORD_BYTES_MAX);
     if (reader_get_record(self->reader, &key, &audit_schema, &arena, &record) && record.resource != NULL &&
         strcmp(record.resource, self->subject) == 0)
         kind = alert_kind_of(&record);
-    arena_done(&arena);
     if (kind == NULL || find_pair(kind->type) != self->pair)
         return --self->records_left > 0;
     self->found = strcmp(kind->type, self->pair->beginning) == 0 ? seq : 0;

@@ -215,11 +215,9 @@ static void hear(struct operation *operation, const struct alert_news *news, str
     for (size_t at = 0; at < news->count; at++) {
         if (strcmp(news->alerts[at].status, "firing") != 0)
             continue;
-        struct arena one; /* the plans that it names may be large */
-        arena_init(&one, ARENA_BYTES);
+        SCOPED_ARENA(one, ARENA_BYTES); /* the plans that it names may be large */
         self->firing++;
         plan_halts(self, view, rules, news, &news->alerts[at], &one);
-        arena_done(&one);
     }
     const enum error_code code = view_result(view, &error);
     state_view_close(service->state, view);
@@ -242,8 +240,7 @@ void alert_hook_run(struct operation *operation)
 {
     struct alert_news news;
     struct error error = {0};
-    struct arena arena;
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     if (schema_from_json(&alert_news_schema, operation->body, &arena, &news, &error) != ERROR_OK)
         operation_refuse(operation, 422, "invalid_field", "%s", error.message);
     else if (strcmp(news.version, "4") != 0)
@@ -251,5 +248,4 @@ void alert_hook_run(struct operation *operation)
                          "version: Alertmanager's webhook has version 4 here, not \"%s\"", news.version);
     else
         hear(operation, &news, &arena);
-    arena_done(&arena);
 }

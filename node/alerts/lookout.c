@@ -45,12 +45,10 @@ static void compare_state(struct lookout *self, struct view *view)
 
 static void post_census(struct lookout *self, struct view *view)
 {
-    struct bytes census;
-    bytes_init(&census, 0);
+    SCOPED_BYTES(census, 0);
     census_take(view, &self->cluster, self->wall_ms, &census);
     if (view_result(view, NULL) == ERROR_OK)
         bulletin_post(self->service, bytes_span(&census));
-    bytes_done(&census);
 }
 
 static void read_state(struct worker_job *job)

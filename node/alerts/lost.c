@@ -86,14 +86,12 @@ static void tell(struct lost *self, struct told *told, const struct alert_target
         .lost_at = lost_at,
         .drill = self->is_over ? 0 : drill_find_cause(view_reader(view), &seen, arena),
         .time_ms = self->is_over ? self->restored_ms : self->service->quorum.last_lost_ms};
-    struct bytes body;
-    bytes_init(&body, 0);
+    SCOPED_BYTES(body, 0);
     event_write(&event, target, view, self->service->now.cluster_id, &body);
     told->under_way = event_post(self->outside, target, id, bytes_span(&body),
                                  &(struct event_wait){TIMEOUT_MS, on_answer, told}) != NULL;
     told->round = self->round;
     told->tries++;
-    bytes_done(&body);
 }
 
 /* Targets can change while an end is told, and then their places do. */
@@ -109,9 +107,8 @@ static struct told *find_told(struct lost *self, uint32_t place, const struct al
 
 static void tell_all(struct lost *self, uint64_t now_ms)
 {
-    struct arena arena;
     struct service *service = self->service;
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     struct alert_target *targets = arena_new(&arena, ALERT_TARGETS_MAX * sizeof *targets);
     struct view *view = state_view(service->state);
     const struct audit_record seen = {.event_name = EVENT_HA_QUORUM_LOST};
@@ -132,7 +129,6 @@ static void tell_all(struct lost *self, uint64_t now_ms)
             tell(self, told, &targets[i], view, &arena);
     }
     state_view_close(service->state, view);
-    arena_done(&arena);
 }
 
 static void begin_round(struct lost *self, bool is_over)

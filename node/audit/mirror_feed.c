@@ -80,8 +80,7 @@ static bool fits(const struct mirror_feed *self)
 static void append_taken(struct mirror_feed *self)
 {
     const uint8_t *at = self->run.taken.data, *end = at + self->run.taken.length;
-    struct arena arena;
-    arena_init(&arena, RECORD_ARENA_BYTES);
+    SCOPED_ARENA(arena, RECORD_ARENA_BYTES);
     while (at < end && !self->run.failed) {
         struct audit_record record;
         struct error error = {0};
@@ -94,7 +93,6 @@ static void append_taken(struct mirror_feed *self)
         at += 4 + packed.bytes;
         arena_clear(&arena);
     }
-    arena_done(&arena);
 }
 
 /** Some of what the state has beyond the mirror. */

@@ -41,9 +41,8 @@ static bool list_token(void *context, struct span key, struct span value)
 {
     struct token_list *self = context;
     struct credential token;
-    struct arena arena;
     char id[CREDENTIAL_ID_BYTES];
-    arena_init(&arena, TOKEN_ARENA_BYTES);
+    SCOPED_ARENA(arena, TOKEN_ARENA_BYTES);
     const bool is_read =
         key.bytes == 1 + DIGEST_BYTES && view_unpack(self->view, &credential_schema, value, &arena, &token);
     if (is_read && principal_is_host(token.principal)) {
@@ -52,7 +51,6 @@ static bool list_token(void *context, struct span key, struct span value)
         credential_id((const uint8_t *)key.data + 1, id);
         bytes_printf(self->out, "  %s  %s\n", id, token.principal);
     }
-    arena_done(&arena);
     return is_read;
 }
 

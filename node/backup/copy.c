@@ -24,12 +24,10 @@ static bool look_for_https(void *context, struct span key, struct span value)
 {
     struct member_search *self = context;
     struct member member;
-    struct arena arena;
     (void)key;
-    arena_init(&arena, MEMBER_ARENA_BYTES);
+    SCOPED_ARENA(arena, MEMBER_ARENA_BYTES);
     self->found = view_unpack(self->view, &member_schema, value, &arena, &member) && member.url != NULL &&
                   strncmp(member.url, "https://", strlen("https://")) == 0;
-    arena_done(&arena);
     return !self->found;
 }
 

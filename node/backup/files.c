@@ -89,8 +89,7 @@ enum error_code backup_manifest_parse(struct span text, const char *name, json_t
 enum error_code backup_read(const char *path, json_t **out, struct error *error)
 {
     char name[PATH_TEXT_BYTES];
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     path_join(name, path, BACKUP_MANIFEST);
     enum error_code code = file_read_up_to(name, MANIFEST_BYTES_MAX, &text, error);
     if (code == ERROR_NOT_FOUND)
@@ -99,7 +98,6 @@ enum error_code backup_read(const char *path, json_t **out, struct error *error)
         code = error_set(error, ERROR_CORRUPT, "%s has more than %u bytes", name, MANIFEST_BYTES_MAX);
     if (code == ERROR_OK)
         code = backup_manifest_parse(bytes_span(&text), name, out, error);
-    bytes_done(&text);
     return code;
 }
 

@@ -154,16 +154,14 @@ static json_t *rehearsed_before(const struct operation *operation)
 {
     struct audit_record record;
     struct error error = {0};
-    struct arena arena;
     json_t *plan = NULL, *last = NULL;
-    arena_init(&arena, RECORD_ARENA);
+    SCOPED_ARENA(arena, RECORD_ARENA);
     struct view *view = state_view(operation->service->state);
     if (view_audit_of_request(view, operation->principal, operation->request_id, &arena, &record, &error) ==
             ERROR_OK &&
         view_migration(view, &plan, &error) == ERROR_OK)
         last = json_incref(json_object_get(plan, "rehearsal"));
     state_view_close(operation->service->state, view);
-    arena_done(&arena);
     json_decref(plan);
     json_object_del(last, "rehearsed_at");
     json_object_del(last, "reason");

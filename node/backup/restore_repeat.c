@@ -53,9 +53,8 @@ bool restore_repeat_answer(struct operation *operation)
     char request_id[REQUEST_ID_BYTES_MAX + 1];
     struct audit_record record;
     struct error error = {0};
-    struct arena arena;
     restore_repeat_request_id(request_id, operation->request_id);
-    arena_init(&arena, RECORD_ARENA);
+    SCOPED_ARENA(arena, RECORD_ARENA);
     struct view *view = state_view(service->state);
     const enum error_code code =
         view_audit_of_request(view, operation->principal, request_id, &arena, &record, &error);
@@ -67,6 +66,5 @@ bool restore_repeat_answer(struct operation *operation)
                          record.resource);
     else if (code != ERROR_NOT_FOUND)
         operation_refuse(operation, 503, "unavailable", "%s", error.message);
-    arena_done(&arena);
     return code != ERROR_NOT_FOUND;
 }

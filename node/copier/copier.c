@@ -60,12 +60,11 @@ static struct file_state ask_peer(struct copier *self, struct peer peer, struct 
 {
     char path[ROUTE_BYTES];
     struct error error = {.message = "it isn't connected"};
-    struct bytes text;
     long status = 0;
     json_t *json = NULL;
     (void)text_print(path, sizeof path, "/v1/internal/files/%s/%s?bytes=%" PRIu64, job->id.artifact,
                      job->id.sha256, total_bytes);
-    bytes_init(&text, UPLOADED_CHUNK_BYTES);
+    SCOPED_BYTES(text, UPLOADED_CHUNK_BYTES);
     if (peer.url != NULL &&
         exchange_ask(self->exchange, "POST", peer.url, path, &status, &text, &error) == ERROR_OK)
         (void)!json_parse(bytes_span(&text), &json, &error);
@@ -75,7 +74,6 @@ static struct file_state ask_peer(struct copier *self, struct peer peer, struct 
     if (text_given(failure))
         (void)text_print(job->failure, sizeof job->failure, "%s: %s", peer.name, failure);
     json_decref(json);
-    bytes_done(&text);
     return state;
 }
 
@@ -143,14 +141,12 @@ static enum error_code copy_chunk(struct copier *self, const struct file_job *jo
 static bool fetch_file(struct copier *self, struct file_job *job)
 {
     struct error error = {0};
-    struct bytes chunk;
     if (has_enough(job, files_find(self->files, &job->id)))
         job->until_ms = 0;
     if (job->until_ms == 0 || !find_source(self, job))
         return false;
-    bytes_init(&chunk, UPLOADED_CHUNK_BYTES);
+    SCOPED_BYTES(chunk, UPLOADED_CHUNK_BYTES);
     const enum error_code code = copy_chunk(self, job, &chunk, &error);
-    bytes_done(&chunk);
     if (code == ERROR_OK)
         return true;
     memcpy(job->failure, error.message, sizeof job->failure);

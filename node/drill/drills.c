@@ -55,11 +55,9 @@ struct roll_answer drills_describe_node(struct drills *self, struct arena *arena
 
 void drill_roll_call_run(struct operation *operation)
 {
-    struct arena arena;
-    arena_init(&arena, DRILL_ARENA_BYTES);
+    SCOPED_ARENA(arena, DRILL_ARENA_BYTES);
     const struct roll_answer answer = drills_describe_node(operation_room(operation), &arena);
     operation_answer(operation, 200, schema_to_json(&roll_answer_schema, &answer));
-    arena_done(&arena);
 }
 
 /* --- reporting --- */
@@ -219,7 +217,6 @@ void drills_turn(struct drills *self)
 {
     struct service *service = self->service;
     const uint64_t now_ms = clock_now_ms(&service->clock);
-    struct arena arena;
     if (self->step.fault == FAULT_ACTIVE && agenda_is_due(&service->agenda, self->step.fault_ends_ms, now_ms))
         fault_end(self);
     if (!service->joined || service->now.state_lost)
@@ -232,9 +229,8 @@ void drills_turn(struct drills *self)
         fault_end(self);
         return;
     }
-    arena_init(&arena, DRILL_ARENA_BYTES);
+    SCOPED_ARENA(arena, DRILL_ARENA_BYTES);
     take_part(self, &self->drill.rounds[self->drill.round], now_ms, &arena);
-    arena_done(&arena);
 }
 
 /* --- life --- */

@@ -175,13 +175,10 @@ static struct measurement measure_round(const struct drills *drills, const struc
 
 json_t *witness_show_progress(const struct drills *self, const struct drill_round *round)
 {
-    struct arena arena;
-    arena_init(&arena, DRILL_ARENA_BYTES);
+    SCOPED_ARENA(arena, DRILL_ARENA_BYTES);
     const struct measurement so_far = add_fault(
         self, round, probe_peek(self->step.witness->probe, clock_now_ms(&self->service->clock), &arena));
-    json_t *json = schema_to_json(&measurement_schema, &so_far);
-    arena_done(&arena);
-    return json;
+    return schema_to_json(&measurement_schema, &so_far);
 }
 
 void witness_turn(struct drills *self, const struct drill_round *round, uint64_t now_ms, struct arena *arena)

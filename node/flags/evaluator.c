@@ -109,17 +109,15 @@ static bool holds_here(const struct gathering *gathering, const char *switch_nam
 static bool add_own_value(const struct gathering *gathering, const char *key)
 {
     char name[SCOPED_NAME_BYTES_MAX + 1];
-    struct arena arena;
     struct flag flag;
     if (gathering->environment == NULL)
         return false;
     (void)text_print(name, sizeof name, "%s@%s", key, gathering->environment);
     if (!flag_environment_has_record(view_reader(gathering->view), name))
         return false;
-    arena_init(&arena, FLAG_ARENA_BYTES);
+    SCOPED_ARENA(arena, FLAG_ARENA_BYTES);
     if (flag_read(view_reader(gathering->view), name, &arena, &flag))
         add_flag(gathering->set, key, &flag, (struct span){0});
-    arena_done(&arena);
     return true;
 }
 
@@ -131,12 +129,10 @@ static bool take_stored(void *context, struct span key, struct span value)
     memcpy(name, (const char *)key.data + 1, key.bytes - 1);
     if (add_own_value(gathering, name) || flag_snapshot_share(gathering->set, gathering->before, name, value))
         return true;
-    struct arena arena;
     struct flag flag = {0};
-    arena_init(&arena, FLAG_ARENA_BYTES);
+    SCOPED_ARENA(arena, FLAG_ARENA_BYTES);
     if (view_unpack(gathering->view, &flag_schema, value, &arena, &flag))
         add_flag(gathering->set, name, &flag, value);
-    arena_done(&arena);
     return true;
 }
 
@@ -156,15 +152,13 @@ static void add_built_in(struct gathering *gathering)
 {
     const char *key;
     for (size_t i = 0; (key = flag_built_in_at(i)) != NULL; i++) {
-        struct arena arena;
         struct flag flag;
-        arena_init(&arena, FLAG_ARENA_BYTES);
+        SCOPED_ARENA(arena, FLAG_ARENA_BYTES);
         if (strcmp(key, FLAG_DISABLE_NEW) == 0 && holds_here(gathering, key))
             add_own_switch(gathering->set);
         else if (flag_read(view_reader(gathering->view), key, &arena, &flag) && !flag.kept &&
                  !add_own_value(gathering, key))
             add_flag(gathering->set, key, &flag, (struct span){0});
-        arena_done(&arena);
     }
 }
 
@@ -175,12 +169,10 @@ static bool is_covered(const void *kill_switch, const char *key)
 
 static void cover(struct flag_snapshot *self, struct view *view, const char *name)
 {
-    struct arena arena;
     struct kill_switch found;
-    arena_init(&arena, SWITCH_ARENA_BYTES);
+    SCOPED_ARENA(arena, SWITCH_ARENA_BYTES);
     if (kill_switch_read(view_reader(view), name, &arena, &found))
         flag_snapshot_cover(self, name, is_covered, &found);
-    arena_done(&arena);
 }
 
 static bool is_covered_by_definition(const void *definition, const char *key)
@@ -221,14 +213,12 @@ static struct flag_snapshot *gather(struct view *view, const char *environment,
                                   .set = flag_snapshot_new(),
                                   .since_ms = since_ms};
     const struct store_key all = store_key1('f', span_of(NULL, 0));
-    struct arena arena;
-    arena_init(&arena, FLAG_ARENA_BYTES);
+    SCOPED_ARENA(arena, FLAG_ARENA_BYTES);
     gathering.act_count = local_switches_holding(local, view_reader(view), &arena, gathering.acts);
     view_scan(view, &all, false, take_stored, &gathering);
     add_built_in(&gathering);
     flag_snapshot_sort(gathering.set);
     cover_all(&gathering);
-    arena_done(&arena);
     return gathering.set;
 }
 
@@ -257,13 +247,11 @@ static enum error_code read_stamp(struct view *view, uint8_t out[DIGEST_BYTES], 
 static uint32_t hash_acts(struct local_switches *local, struct view *view)
 {
     struct switch_local acts[LOCAL_ACTS_MAX];
-    struct arena arena;
     uint32_t hash = 0;
-    arena_init(&arena, FLAG_ARENA_BYTES);
+    SCOPED_ARENA(arena, FLAG_ARENA_BYTES);
     const uint32_t count = local_switches_holding(local, view_reader(view), &arena, acts);
     for (uint32_t i = 0; i < count; i++)
         hash ^= (uint32_t)span_hash(span_text(acts[i].act_id));
-    arena_done(&arena);
     return hash;
 }
 

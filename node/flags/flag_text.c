@@ -106,11 +106,9 @@ struct making {
 
 static size_t bytes_of(const json_t *flag)
 {
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     write_json(json_object_get(flag, "definition"), &text);
     const size_t length = text.length + strlen(key_of(flag)) + BETWEEN_BYTES;
-    bytes_done(&text);
     return length;
 }
 
@@ -266,7 +264,6 @@ struct flag_text *flag_text_all(struct json_t *flags, const struct flag_snapshot
 struct flag_text *flag_text_killed(const struct flag_snapshot *snapshot, uint64_t test_switch,
                                    uint32_t acts_hash)
 {
-    struct bytes text;
     size_t bytes_max;
     json_t *flags = killed_flags(snapshot, &bytes_max);
     const bool is_empty = json_object_size(flags) == 0;
@@ -275,13 +272,12 @@ struct flag_text *flag_text_killed(const struct flag_snapshot *snapshot, uint64_
         json_object_set_new(file, "test_switch", json_integer((json_int_t)test_switch));
     if (acts_hash != 0)
         json_object_set_new(file, "local", json_integer(acts_hash));
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     write_json(file, &text);
     struct flag_text *self = finish(&text);
     self->is_empty = is_empty;
     self->test_switch = test_switch;
     json_decref(file);
-    bytes_done(&text);
     return self;
 }
 
@@ -297,8 +293,7 @@ static struct flag_text *make_difference(struct flag_text *file, struct span bas
 {
     json_t *parts = flag_difference_make(base_outline, bytes_span(&file->outline), bytes_span(&file->plain));
     struct flag_text *self = NULL;
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     write_json(parts, &text);
     bytes_printf(&text, ",\"flags_tag\":\"%s\"}", file->tag);
     if (text.length < file->bytes &&
@@ -309,7 +304,6 @@ static struct flag_text *make_difference(struct flag_text *file, struct span bas
         self->is_difference = true;
         self->text = (char *)bytes_take(&text, &self->bytes);
     }
-    bytes_done(&text);
     json_decref(parts);
     return self;
 }

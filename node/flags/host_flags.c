@@ -25,7 +25,6 @@ static json_t *write_definitions(struct view *view, const char *plan_id, bool is
 {
     const struct staged_flags staged = staging_read_flags(view_reader(view), plan_id, arena);
     json_t *flags = json_array(), *definitions = json_object();
-    struct bytes text;
     for (size_t i = 0; i < staged.count; i++) {
         struct flag_evaluation shown = {.flag = staged.flags[i]};
         if (is_back)
@@ -36,11 +35,10 @@ static json_t *write_definitions(struct view *view, const char *plan_id, bool is
     for (size_t i = 0; i < staged.count; i++)
         json_object_set(definitions, environment_strip(staged.flags[i].key, arena),
                         json_object_get(json_array_get(flags, i), "definition"));
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     json_t *json = json_text(definitions, JSON_COMPACT, &text)
                        ? json_stringn((const char *)text.data, text.length)
                        : NULL;
-    bytes_done(&text);
     json_decref(definitions);
     json_decref(flags);
     return json;
@@ -68,10 +66,9 @@ struct json_t *host_flags_list_staged(struct view *view, const char *host_id,
 {
     const struct reader reader = view_reader(view);
     json_t *list = json_array();
-    struct arena arena;
     struct host host;
     struct plan plan;
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     const struct staging staging = staging_read(reader, &arena);
     const bool is_known = staging.count > 0 && host_read(reader, host_id, &arena, &host);
     for (size_t i = 0;
@@ -90,7 +87,6 @@ struct json_t *host_flags_list_staged(struct view *view, const char *host_id,
             json_object_set_new(change, "flags", write_definitions(view, plan.plan_id, is_back, &arena));
         json_array_append_new(list, change);
     }
-    arena_done(&arena);
     return list;
 }
 
@@ -99,9 +95,8 @@ struct json_t *host_flags_list_staged(struct view *view, const char *host_id,
 static json_t *list_versions(struct view *view, const char *host_id)
 {
     json_t *versions = json_object();
-    struct arena arena;
     struct host host;
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     const bool is_known = host_read(view_reader(view), host_id, &arena, &host) && host_composes_flags(&host);
     for (size_t i = 0; is_known && i < host.artifact_count; i++) {
         const struct host_artifact *row = &host.artifacts[i];
@@ -109,7 +104,6 @@ static json_t *list_versions(struct view *view, const char *host_id)
             versions, row->told.name,
             json_pack("[s?, s*]", host_version_on(row), evidence_is_switching(row) ? row->version : NULL));
     }
-    arena_done(&arena);
     return versions;
 }
 
@@ -135,13 +129,11 @@ static json_t *select_flags(struct view *view, const struct flag_snapshot *all, 
                             const char *key)
 {
     struct selection selection = {view, environment, key, json_array()};
-    struct arena arena;
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     const struct staging staging = staging_read(view_reader(view), &arena);
     for (size_t i = 0; i < staging.count; i++)
         for (size_t j = 0; j < staging.changes[i].key_count; j++)
             select_flag(&selection, environment_strip(staging.changes[i].keys[j], &arena));
-    arena_done(&arena);
     flag_snapshot_each_with_needs(all, select_flag, &selection);
     definitions_in_force(selection.flags, all);
     json_t *file = json_array_size(selection.flags) > 0 ? definitions_file(selection.flags) : NULL;
@@ -171,11 +163,9 @@ uint64_t host_flags_stamp(struct view *view, const char *host_id)
     const struct store_key key = host_labels_key(host_id);
     json_t *both =
         json_pack("[o, o]", host_flags_list_staged(view, host_id, NULL, 0), list_versions(view, host_id));
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     (void)view_get(view, &key, &text);
     const uint64_t stamp = json_text(both, JSON_COMPACT, &text) ? span_hash(bytes_span(&text)) : 0;
-    bytes_done(&text);
     json_decref(both);
     return stamp;
 }

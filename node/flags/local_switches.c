@@ -112,14 +112,12 @@ static int64_t read_taken(const struct local_switches *self, struct act *act)
     char path[PATH_BYTES];
     struct error error = {0};
     struct taken taken = {0};
-    struct bytes packed;
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     path_of(self, act->act.act_id, TAKEN_SUFFIX, path);
     const bool is_known =
         disk_small_read(path, &packed, &error) == ERROR_OK &&
         schema_unpack(&taken_schema, bytes_span(&packed), &act->arena, &taken, &error) == ERROR_OK &&
         strcmp(taken.boot_id, self->boot_id) == 0 && taken.taken_ms <= self->opened_ms;
-    bytes_done(&packed);
     return is_known ? taken.taken_ms : self->opened_ms;
 }
 
@@ -129,13 +127,12 @@ static void read_act(void *context, const char *name)
     struct local_switches *self = context;
     struct error error = {0};
     char path[PATH_BYTES];
-    struct bytes packed;
     snprintf(path, sizeof path, "%s/%s", self->folder, name);
     if (ends_with(name, ".new") && disk_remove(path, &error) != ERROR_OK)
         log_warn("flags", "a file that is left over can't be deleted", "why=\"%s\"", error.message);
     if (!ends_with(name, SUFFIX) || self->count == LOCAL_ACTS_MAX)
         return;
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     struct act *act =
         disk_small_read(path, &packed, &error) == ERROR_OK ? act_read(bytes_span(&packed), &error) : NULL;
     if (act != NULL) {
@@ -146,7 +143,6 @@ static void read_act(void *context, const char *name)
     else
         log_error("flags", "a kill switch that was activated here can't be read, and isn't obeyed",
                   "file=%s why=\"%s\" go_on=\"activate it again, and delete the file\"", path, error.message);
-    bytes_done(&packed);
 }
 
 void local_switches_read_boot_id(char out[BOOT_ID_BYTES])
@@ -227,7 +223,6 @@ static void forget_act(struct local_switches *self, uint32_t at)
 static enum error_code insert_act(struct local_switches *self, const struct switch_local *given,
                                   struct error *error)
 {
-    struct bytes packed;
     for (uint32_t i = 0; i < self->count; i++)
         if (covers(&self->acts[i]->act, given))
             return ERROR_OK;
@@ -238,11 +233,10 @@ static enum error_code insert_act(struct local_switches *self, const struct swit
     if (self->count == LOCAL_ACTS_MAX)
         return error_set(error, ERROR_BUSY, "%u activations wait to be put on record; no more fit",
                          LOCAL_ACTS_MAX);
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     schema_pack(&switch_local_schema, given, &packed);
     struct act *act = act_read(bytes_span(&packed), error);
     CHECK(act != NULL, "an act that was packed can't be read: %s", error->message);
-    bytes_done(&packed);
     act->act.taken_ms = given->taken_ms;
     act->state = ACT_NEW;
     self->acts[self->count++] = act;
@@ -316,25 +310,22 @@ static void write_taken(const struct local_switches *self, const struct switch_l
 {
     char path[PATH_BYTES];
     struct error error = {0};
-    struct bytes packed;
     if (self->boot_id[0] == '\0')
         return;
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     schema_pack(&taken_schema, &(struct taken){self->boot_id, act->taken_ms}, &packed);
     path_of(self, act->act_id, TAKEN_SUFFIX, path);
     if (disk_small_write(path, bytes_span(&packed), &error) != ERROR_OK)
         log_warn("flags", "the time of a kill switch can't be stored", "switch=%s why=\"%s\"", act->name,
                  error.message);
-    bytes_done(&packed);
 }
 
 static enum error_code write_act(const struct local_switches *self, const struct act *act,
                                  struct error *error)
 {
     char path[PATH_BYTES];
-    struct bytes packed;
     const bool is_retry = act->failure.code != ERROR_OK;
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     schema_pack(&switch_local_schema, &act->act, &packed);
     path_of(self, act->act.act_id, SUFFIX, path);
     enum error_code code = disk_folder_make(self->folder, error);
@@ -342,7 +333,6 @@ static enum error_code write_act(const struct local_switches *self, const struct
         code = disk_remove(path, error);
     if (code == ERROR_OK)
         code = disk_small_write(path, bytes_span(&packed), error);
-    bytes_done(&packed);
     if (code == ERROR_OK)
         write_taken(self, &act->act);
     if (code != ERROR_OK && !is_retry)
@@ -461,11 +451,8 @@ uint64_t local_switches_cluster_ms(struct reader reader, uint64_t date_ms)
 bool local_switches_any_holds(struct local_switches *self, struct reader reader)
 {
     struct switch_local acts[LOCAL_ACTS_MAX];
-    struct arena arena;
-    arena_init(&arena, (size_t)LOCAL_ACTS_MAX * ACT_ARENA_BYTES);
-    const bool holds = local_switches_holding(self, reader, &arena, acts) > 0;
-    arena_done(&arena);
-    return holds;
+    SCOPED_ARENA(arena, (size_t)LOCAL_ACTS_MAX * ACT_ARENA_BYTES);
+    return local_switches_holding(self, reader, &arena, acts) > 0;
 }
 
 void local_switches_touch(struct local_switches *self)

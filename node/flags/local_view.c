@@ -62,17 +62,15 @@ static void amend_each(json_t *shown, amend_fn *amend, const struct switch_local
 static void amend_all(struct local_switches *local, struct view *view, json_t *shown, amend_fn *amend)
 {
     struct switch_local acts[LOCAL_ACTS_MAX];
-    struct arena arena;
     if (local_switches_version(local) == 0)
         return;
-    arena_init(&arena, SWITCHES_BYTES_MAX);
+    SCOPED_ARENA(arena, SWITCHES_BYTES_MAX);
     const uint32_t count = local_switches_holding(local, view_reader(view), &arena, acts);
     for (uint32_t i = 0; i < count; i++) {
         struct kill_switch named;
         if (kill_switch_read(view_reader(view), acts[i].name, &arena, &named))
             amend_each(shown, amend, &acts[i], &named);
     }
-    arena_done(&arena);
 }
 
 void local_view_flags(struct local_switches *local, struct view *view, struct json_t *shown)

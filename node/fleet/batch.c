@@ -44,10 +44,8 @@ enum batch_end batch_end(struct batch *self, const struct outcome *outcome)
 void batch_why(const struct outcome *outcome, char *out)
 {
     const char *why = outcome->error == ERROR_OK ? result_name(outcome->code) : outcome->message;
-    struct arena arena;
-    arena_init(&arena, HOST_REPORT_BYTES_MAX);
+    SCOPED_ARENA(arena, HOST_REPORT_BYTES_MAX);
     (void)value_get_text(outcome->body, "detail", &arena, &why);
     snprintf(out, ERROR_MESSAGE_BYTES, "%s", why);
     utf8_mend(out);
-    arena_done(&arena);
 }

@@ -34,14 +34,12 @@ json_t *bearings_order(struct view *view, uint64_t time_ms, struct local_switche
     const uint64_t adopted = local_switches_adopted_index(switches), own = view_index(view);
     struct switch_local acts[LOCAL_ACTS_MAX];
     struct kill_switch scope;
-    struct arena arena;
     json_t *local = json_object();
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     const uint32_t count = local_switches_holding(switches, reader, &arena, acts);
     for (uint32_t i = 0; i < count; i++)
         if (kill_switch_read(reader, acts[i].name, &arena, &scope))
             json_object_set_new(local, acts[i].act_id, describe_act(&acts[i], &scope));
-    arena_done(&arena);
     return json_pack("{s:I, s:I, s:o}", "index", (json_int_t)(adopted > own ? adopted : own), "at_ms",
                      (json_int_t)store_wall_ms(reader_meta(reader), time_ms), "local", local);
 }
@@ -50,15 +48,11 @@ bool bearings_is_settled(struct view *view, const struct held_act *act)
 {
     const struct reader reader = view_reader(view);
     struct kill_switch found;
-    struct arena arena;
-    arena_init(&arena, ARENA_BYTES);
-    const bool is_settled =
-        !switch_local_counts(reader, &(struct switch_local){.act_id = act->id, .name = act->name}) ||
-        (kill_switch_read(reader, act->name, &arena, &found) &&
-         (found.activated_ms > act->at_ms || found.pressed_ms > act->at_ms ||
-          found.reset_asked_ms > act->at_ms));
-    arena_done(&arena);
-    return is_settled;
+    SCOPED_ARENA(arena, ARENA_BYTES);
+    return !switch_local_counts(reader, &(struct switch_local){.act_id = act->id, .name = act->name}) ||
+           (kill_switch_read(reader, act->name, &arena, &found) &&
+            (found.activated_ms > act->at_ms || found.pressed_ms > act->at_ms ||
+             found.reset_asked_ms > act->at_ms));
 }
 
 struct hashing {

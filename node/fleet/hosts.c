@@ -239,9 +239,8 @@ static void on_reported(void *context, const struct outcome *outcome)
 static void propose_batch(struct hosts *self)
 {
     struct error error = {0};
-    struct arena arena;
     enum error_code code = ERROR_OK;
-    arena_init(&arena, BATCH_ARENA);
+    SCOPED_ARENA(arena, BATCH_ARENA);
     struct host_reports body = {.hosts = arena_new(&arena, self->batch.count * sizeof *body.hosts)};
     for (struct link *link = self->reporting.next; code == ERROR_OK && body.host_count < self->batch.count;
          link = link->next) {
@@ -253,7 +252,6 @@ static void propose_batch(struct hosts *self)
         change_by_node(self->service, OWN_COMMAND(host_report_command, body), "", on_reported, self);
     else
         change_fail_unsent(ERROR_INVALID, error.message, on_reported, self);
-    arena_done(&arena);
 }
 
 /* Invariant (6). What has waited in the sockets arrives within a moment. @return whether reports must wait for that */
@@ -299,19 +297,17 @@ static void send_reports(struct hosts *self)
 /* A newer report takes an older one's place; while that is on its way, the host says it again afterwards. */
 static void take_report(struct hosts *self, struct heard *host, const struct host_report *report)
 {
-    struct bytes packed;
     host->missed = host->sent;
     if (host->sent)
         return;
     if (host->report != NULL)
         report_drop(host);
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     schema_pack(&host_report_schema, report, &packed);
     host->report = memcpy(memory_new(packed.length), packed.data, packed.length);
     host->report_bytes = packed.length;
     host->is_reporting = !report->is_twin;
     link_append(&self->reporting, &host->reporting);
-    bytes_done(&packed);
 }
 
 /* --- hearing --- */
@@ -501,9 +497,8 @@ void hosts_hear(void *context, const struct service_call *call)
 {
     struct hosts *self = context;
     struct host_report report = call->report != NULL ? *call->report : (struct host_report){0};
-    struct arena arena;
     struct error error = {0};
-    arena_init(&arena, REPORT_ARENA_BYTES);
+    SCOPED_ARENA(arena, REPORT_ARENA_BYTES);
     hosts_look_at_switches(self);
     if (call->report == NULL &&
         schema_unpack(&host_report_schema, call->command, &arena, &report, &error) != ERROR_OK)
@@ -514,7 +509,6 @@ void hosts_hear(void *context, const struct service_call *call)
         hear_stream(self, call, &report);
     else
         hear(self, call, &report, &arena);
-    arena_done(&arena);
 }
 
 /* --- who is there --- */

@@ -190,8 +190,7 @@ struct lineage lineage_find(struct view *view, const struct consensus_status *no
         return found;
     }
     struct host recorded = {0};
-    struct arena arena;
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     (void)host_read(view_reader(view), report->host_id, &arena, &recorded);
     if (!is_ours)
         name_other_cluster(view, seen->cluster_id, &recorded, &arena, &found);
@@ -201,7 +200,6 @@ struct lineage lineage_find(struct view *view, const struct consensus_status *no
         found = (struct lineage){
             .is_newer = true, .since_ms = find_since_ms(view, &mark, find_leadership_ms(view, node, &arena))};
     found.is_later_generation = is_ours && seen->generation > node->generation;
-    arena_done(&arena);
     return found;
 }
 
@@ -267,14 +265,11 @@ static bool is_ordered_rollback(struct view *view, const struct lineage *lineage
 {
     const char *action = json_string_value(json_object_get(offer, "action"));
     struct plan_wish wish;
-    struct arena arena;
-    arena_init(&arena, ARENA_BYTES);
-    const bool is_ordered = strcmp(action, host_action_names[HOST_REVERT]) == 0 &&
-                            plan_wanted(view_reader(view), host_id,
-                                        json_string_value(json_object_get(offer, "name")), &arena, &wish) &&
-                            wish.recalled_ms > lineage->since_ms;
-    arena_done(&arena);
-    return is_ordered;
+    SCOPED_ARENA(arena, ARENA_BYTES);
+    return strcmp(action, host_action_names[HOST_REVERT]) == 0 &&
+           plan_wanted(view_reader(view), host_id, json_string_value(json_object_get(offer, "name")), &arena,
+                       &wish) &&
+           wish.recalled_ms > lineage->since_ms;
 }
 
 void lineage_limit_orders(struct view *view, const struct lineage *lineage, const char *host_id,

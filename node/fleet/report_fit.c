@@ -10,15 +10,13 @@
 /* Of a sample only a few numbers get there. */
 static size_t bytes_in_log(const struct host_report *report)
 {
-    struct bytes packed;
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     schema_pack(&host_report_schema, report, &packed);
     size_t bytes = packed.length;
     for (size_t i = 0; i < report->artifact_count; i++)
         bytes -= report->artifacts[i].sample.bytes > NUMBERS_BYTES
                      ? report->artifacts[i].sample.bytes - NUMBERS_BYTES
                      : 0;
-    bytes_done(&packed);
     return bytes;
 }
 

@@ -8,14 +8,12 @@
 
 void report_recall_lacks(struct reader reader, struct host_report *report)
 {
-    struct arena arena;
     struct host host;
-    arena_init(&arena, HOST_ARENA_BYTES);
+    SCOPED_ARENA(arena, HOST_ARENA_BYTES);
     if (host_read(reader, report->host_id, &arena, &host)) {
         report->is_unconfined |= host.is_unconfined;
         report->lacks_flag_port |= host.lacks_flag_port;
     }
-    arena_done(&arena);
 }
 
 const char *report_join_labels(const struct host_report *report, struct arena *arena)

@@ -27,7 +27,6 @@ static void on_proposed(void *context, const struct outcome *outcome)
 void shares_turn(struct shares *self)
 {
     struct service *service = self->service;
-    struct arena arena;
     struct plan_share share;
     if (!service->joined || service->copy || service->stopping || service->consensus_closed ||
         !leads(service)) {
@@ -36,7 +35,7 @@ void shares_turn(struct shares *self)
     }
     if (self->is_proposing)
         return;
-    arena_init(&arena, COUNT_ARENA);
+    SCOPED_ARENA(arena, COUNT_ARENA);
     struct view *view = state_view(service->state);
     self->is_proposing = view_share_count(view, &self->count, HOSTS_A_TURN, &arena, &share);
     state_view_close(service->state, view);
@@ -44,7 +43,6 @@ void shares_turn(struct shares *self)
         change_by_node(service, OWN_COMMAND(rollout_share_command, share), "", on_proposed, self);
     else if (self->count.plan_id[0] != '\0')
         agenda_add(&service->agenda, AGENDA_NOW);
-    arena_done(&arena);
 }
 
 struct shares *shares_open(struct service *service)

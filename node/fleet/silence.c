@@ -278,13 +278,9 @@ static void on_overdue(void *context, const struct outcome *outcome)
 
 static bool counts_as_alive(struct view *view, const char *host_id)
 {
-    struct arena arena;
     struct host host;
-    arena_init(&arena, HOST_BYTES);
-    const bool counts =
-        host_read(view_reader(view), host_id, &arena, &host) && host.silent_ms == 0 && !host.is_overdue;
-    arena_done(&arena);
-    return counts;
+    SCOPED_ARENA(arena, HOST_BYTES);
+    return host_read(view_reader(view), host_id, &arena, &host) && host.silent_ms == 0 && !host.is_overdue;
 }
 
 /* Views show a host as silent up to minutes before look() finds it. The pace of a release mustn't count it meanwhile. */

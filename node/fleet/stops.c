@@ -186,9 +186,8 @@ static void read_notice(struct host_stops *self, struct view *view, struct stops
     const struct host_told *staged[STAGED_CHANGES_MAX];
     size_t staged_rows = 0;
     bool is_unsettled = false;
-    struct arena arena;
     struct host host;
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     const bool is_known = host_read(view_reader(view), host_id, &arena, &host);
     self->environment =
         evaluator_place(self->desk.evaluator, is_known ? host.labels : NULL, is_known ? host.label_count : 0);
@@ -218,7 +217,6 @@ static void read_notice(struct host_stops *self, struct view *view, struct stops
     json_t *changes = staged_rows > 0 ? host_flags_list_staged(view, host_id, staged, staged_rows) : NULL;
     news->staged_count = json_array_size(changes);
     json_decref(changes);
-    arena_done(&arena);
     struct error error = {0};
     self->store_number = view_store_number(view);
     self->record_index = view_index(view);

@@ -152,14 +152,12 @@ static bool set_deadline(struct request *request)
 static void unknown_argument(struct request *request, const char *name)
 {
     struct argument_walk walk = {.route = request->route};
-    struct bytes known;
     const char *next;
-    bytes_init(&known, 0);
+    SCOPED_BYTES(known, 0);
     while ((next = argument_next(&walk)) != NULL)
         bytes_printf(&known, "%s%s", known.length > 0 ? ", " : "", next);
     problem_answer(request, 422, "invalid_field", "unknown query argument \"%.128s\"; known: %.*s", name,
                    (int)known.length, (const char *)known.data);
-    bytes_done(&known);
 }
 
 /* `?phase=` is a script's variable that isn't set: it would list every plan. */
@@ -224,20 +222,16 @@ enum error_code query_word(struct request *request, const char *name, uint32_t *
     const char *text = given(request, name, &argument), *word;
     if (text == NULL)
         return ERROR_OK;
-    struct bytes words;
-    bytes_init(&words, 0);
+    SCOPED_BYTES(words, 0);
     for (uint32_t i = 0; (word = argument_word(argument, i)) != NULL; i++) {
         if (strcmp(word, text) == 0) {
-            bytes_done(&words);
             *out = i;
             return ERROR_OK;
         }
         bytes_printf(&words, "%s%s", i > 0 ? ", " : "", word);
     }
-    const enum error_code code = error_set(error, ERROR_INVALID, "%s: \"%s\" isn't one of %.*s", name, text,
-                                           (int)words.length, (const char *)words.data);
-    bytes_done(&words);
-    return code;
+    return error_set(error, ERROR_INVALID, "%s: \"%s\" isn't one of %.*s", name, text, (int)words.length,
+                     (const char *)words.data);
 }
 
 enum error_code query_bool(struct request *request, const char *name, bool *out, struct error *error)

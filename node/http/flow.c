@@ -89,8 +89,7 @@ static json_t *outcome_fields(struct request *request)
 static void add_location(struct request *request, const json_t *fields)
 {
     const struct route *route = request->route;
-    struct bytes path;
-    bytes_init(&path, 0);
+    SCOPED_BYTES(path, 0);
     for (const char *at = route->location; *at != '\0';) {
         const size_t plain = strcspn(at, "{");
         bytes_append(&path, at, plain);
@@ -103,7 +102,6 @@ static void add_location(struct request *request, const json_t *fields)
         if (value == NULL)
             value = json_string_value(json_object_get(fields, name));
         if (value == NULL) { /* another build's answer: no place is better than a wrong one */
-            bytes_done(&path);
             return;
         }
         for (; *value != '\0'; value++) /* a name, or a flag's key: nothing else in them needs an escape */
@@ -113,7 +111,6 @@ static void add_location(struct request *request, const json_t *fields)
     if (path.length > 0)
         answer_header(request, "Location",
                       arena_printf(&request->arena, "%.*s", (int)path.length, (const char *)path.data));
-    bytes_done(&path);
 }
 
 /* A success, 201 with where to find what was made. */

@@ -94,14 +94,12 @@ static bool is_event_source(struct request *request)
 
 static void answer_later(struct request *request, const char *reason)
 {
-    struct bytes stream;
     json_t *data = json_pack("{s:o}", "reason", status_text(reason));
     char *text = json_dumps(data, JSON_COMPACT);
     CHECK(text != NULL, "a refusal can't be written");
-    bytes_init(&stream, 0);
+    SCOPED_BYTES(stream, 0);
     bytes_printf(&stream, "retry: %d\nevent: end\ndata: %s\n\n", EVENTS_RETRY_MS, text);
     answer_raw(request, 200, EVENTS_CONTENT_TYPE, &stream);
-    bytes_done(&stream);
     free(text);
     json_decref(data);
 }
@@ -143,10 +141,9 @@ static void log_failure(struct request *request, const char *code, const char *d
     static struct seldom lines;
     char asked[1024], why[1024];
     uint32_t left_out;
-    struct bytes url;
     if (!seldom_allows(&lines, service_now_ms(request->service), &left_out))
         return;
-    bytes_init(&url, 0);
+    SCOPED_BYTES(url, 0);
     for (uint32_t i = 0; i < request->part_count; i++)
         bytes_printf(&url, "/%s", request->parts[i]);
     for (uint32_t i = 0; i < request->query_count; i++)
@@ -157,7 +154,6 @@ static void log_failure(struct request *request, const char *code, const char *d
         "http", "a request failed", "method=%s asked=%s code=%s why=%s request=%s others=%u", request->method,
         logger_quote(arena_text(&request->arena, (const char *)url.data, url.length), asked, sizeof asked),
         code, logger_quote(detail != NULL ? detail : "", why, sizeof why), request->request_id, left_out);
-    bytes_done(&url);
 }
 
 void problem_members(struct request *request, uint32_t status, const char *code, const char *detail,

@@ -70,8 +70,7 @@ static void expire_requests(struct repeats *self, uint64_t now_ms)
 
 static struct last_request *pack_request(const struct repeated_request *request, uint64_t now_ms)
 {
-    struct bytes packed;
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     schema_pack(request->schema, request->record, &packed);
     struct last_request *last = memory_new(sizeof *last + packed.length);
     *last =
@@ -81,7 +80,6 @@ static struct last_request *pack_request(const struct repeated_request *request,
     memcpy(request->trace->tag, last->tag, sizeof last->tag);
     request->trace->bytes = packed.length;
     memcpy(last->packed, packed.data, packed.length);
-    bytes_done(&packed);
     return last;
 }
 

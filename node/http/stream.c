@@ -51,15 +51,11 @@ bool stream_filter_match(const struct stream_filter *filter, uint32_t category, 
 
 static enum error_code unknown_category(const struct field *field, struct span name, struct error *error)
 {
-    struct bytes names;
-    bytes_init(&names, 0);
+    SCOPED_BYTES(names, 0);
     for (uint32_t i = 0; i < field->names_count; i++)
         bytes_printf(&names, "%s%s", i > 0 ? ", " : "", field->names[i]);
-    const enum error_code code =
-        error_set(error, ERROR_INVALID, "category: \"%.*s\" isn't one of %.*s", (int)name.bytes,
-                  (const char *)name.data, (int)names.length, (const char *)names.data);
-    bytes_done(&names);
-    return code;
+    return error_set(error, ERROR_INVALID, "category: \"%.*s\" isn't one of %.*s", (int)name.bytes,
+                     (const char *)name.data, (int)names.length, (const char *)names.data);
 }
 
 enum error_code stream_categories(const char *list, uint32_t *out, struct error *error)

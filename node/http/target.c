@@ -22,10 +22,8 @@ void target_read_query(struct request *request, const char *query)
 /* What a path takes, for whoever asks. */
 static void answer_options(struct request *request)
 {
-    struct bytes nothing;
-    bytes_init(&nothing, 0);
+    SCOPED_BYTES(nothing, 0);
     answer_raw(request, 204, NULL, &nothing);
-    bytes_done(&nothing);
 }
 
 static void no_such_path(struct request *request, const char *url)

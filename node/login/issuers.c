@@ -248,14 +248,12 @@ static void follow_state(struct issuers *self)
 {
     struct error error = {0};
     struct view *view = NULL;
-    struct arena arena;
     if (service_view(self->service, &view, &error) != ERROR_OK)
         return;
-    arena_init(&arena, RECORDS_BYTES);
+    SCOPED_ARENA(arena, RECORDS_BYTES);
     if (view_index(view) != self->index)
         follow_records(self, view_reader(view), &arena);
     self->index = view_index(view);
-    arena_done(&arena);
     service_view_close(self->service, view);
 }
 

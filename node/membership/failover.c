@@ -129,10 +129,9 @@ static void failover_poll(struct operation *operation)
     struct service *self = operation->service;
     struct audit_record request, outcome;
     struct error error = {0};
-    struct arena arena;
     if (own(operation)->index > self->applied_index)
         return;
-    arena_init(&arena, RECORDS_ARENA);
+    SCOPED_ARENA(arena, RECORDS_ARENA);
     struct view *view = state_view(self->state);
     enum error_code code =
         open_action_outcome(view, ACTION_FAILOVER, own(operation)->index, &arena, &outcome, &error);
@@ -144,7 +143,6 @@ static void failover_poll(struct operation *operation)
     else if (code != ERROR_NOT_FOUND)
         operation_refuse(operation, 503, "unavailable", "%s", error.message);
     state_view_close(self->state, view);
-    arena_done(&arena);
 }
 
 /* --- the outcome --- */

@@ -302,13 +302,11 @@ static void record_member(struct operation *operation)
 {
     struct member_add body = {0};
     struct error error = {0};
-    struct arena arena;
-    arena_init(&arena, COMMAND_BYTES_MAX);
+    SCOPED_ARENA(arena, COMMAND_BYTES_MAX);
     if (schema_from_json(&member_add_schema, operation->body, &arena, &body, &error) == ERROR_OK)
         operation_change(operation, OWN_COMMAND(member_add_command, body), on_recorded);
     else
         change_fail_unsent(error.code, error.message, on_recorded, operation);
-    arena_done(&arena);
 }
 
 static void on_added(void *context, const struct result *result, const struct error *error)

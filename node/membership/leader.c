@@ -185,14 +185,13 @@ static void finish_actions(struct leader *self)
 {
     struct service *service = self->service;
     struct open_action *actions = NULL;
-    struct arena arena;
     struct error error = {0};
     uint32_t count = 0;
     uint64_t now = clock_now_ms(&service->clock);
     if (self->closing_action)
         return;
     struct view *view = state_view(service->state);
-    arena_init(&arena, ACTIONS_ARENA);
+    SCOPED_ARENA(arena, ACTIONS_ARENA);
     if (view_open_actions(view, &arena, &actions, &count, &error) == ERROR_OK && count > 0) {
         if (actions[0].index != self->action_index) {
             self->action_index = actions[0].index;
@@ -201,7 +200,6 @@ static void finish_actions(struct leader *self)
             close_action(self, view, &actions[0]);
         }
     }
-    arena_done(&arena);
     state_view_close(service->state, view);
 }
 

@@ -86,9 +86,8 @@ static void show(struct operation *operation, const struct member_change_request
     struct service *service = operation->service;
     struct member_change change;
     struct voters voters;
-    struct arena arena;
     const char *why = "";
-    arena_init(&arena, CHANGE_ARENA);
+    SCOPED_ARENA(arena, CHANGE_ARENA);
     struct view *view = state_view(service->state);
     uint32_t code = view_member_change_check(view, body, &arena, &change, &why);
     state_view_close(service->state, view);
@@ -102,7 +101,6 @@ static void show(struct operation *operation, const struct member_change_request
         operation_answer(operation, 200, json);
     }
     json_decref(steps);
-    arena_done(&arena);
 }
 
 /* --- the operation --- */
@@ -128,13 +126,12 @@ static void member_change_poll(struct operation *operation)
     struct service *service = operation->service;
     struct member_change change;
     struct error error = {0};
-    struct arena arena;
     if (!leads(service)) {
         operation->maybe = true;
         operation_retry(operation, "leadership moved"); /* the next leader goes on with it, and answers */
         return;
     }
-    arena_init(&arena, CHANGE_ARENA);
+    SCOPED_ARENA(arena, CHANGE_ARENA);
     struct view *view = state_view(service->state);
     enum error_code code = view_member_change(view, *index_of(operation), &arena, &change, &error);
     state_view_close(service->state, view);
@@ -142,7 +139,6 @@ static void member_change_poll(struct operation *operation)
         operation_refuse(operation, 409, "conflict", "%s", error.message);
     else if (code == ERROR_OK && change.state != MEMBER_CHANGE_OPEN)
         answer_ended(operation, &change);
-    arena_done(&arena);
 }
 
 static void on_requested(void *context, const struct outcome *outcome)

@@ -397,7 +397,6 @@ void membership_turn(struct membership *self)
     struct member_change change;
     struct error error = {0};
     struct voters voters;
-    struct arena arena;
     if (self->term != service->now.term) {
         self->term = service->now.term;
         self->since_ms = clock_now_ms(&service->clock);
@@ -408,7 +407,7 @@ void membership_turn(struct membership *self)
     if (self->busy || service->now.membership_pending || service->now.transferring ||
         !agenda_is_due(&service->agenda, self->again_ms, clock_now_ms(&service->clock)) || record(self))
         return;
-    arena_init(&arena, CHANGE_ARENA);
+    SCOPED_ARENA(arena, CHANGE_ARENA);
     struct view *view = state_view(service->state);
     enum error_code code = view_member_change(view, 0, &arena, &change, &error);
     state_view_close(service->state, view);
@@ -417,7 +416,6 @@ void membership_turn(struct membership *self)
         work_on(self, &change);
     else if (code == ERROR_NOT_FOUND && !promote(self, &voters) && !remove_ghost(self))
         ask_about_absent(self);
-    arena_done(&arena);
 }
 
 void membership_close(struct membership *self)

@@ -17,13 +17,11 @@ static bool read_address(const struct config *config, char out[ADDRESS_BYTES_MAX
 {
     char path[PATH_TEXT_BYTES];
     struct error error = {0};
-    struct bytes text;
     path_join(path, config->data_dir, OWN_ADDRESS_FILE);
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     const bool is_read = disk_small_read(path, &text, &error) == ERROR_OK && text.length > 0;
     if (is_read)
         snprintf(out, ADDRESS_BYTES_MAX, "%.*s", (int)text.length, (const char *)text.data);
-    bytes_done(&text);
     return is_read;
 }
 

@@ -71,9 +71,8 @@ struct monitors {
 /* The lines that operators look for. */
 static void tell(const struct monitors *self, const struct outcome *outcome)
 {
-    struct arena arena;
     const char *state = "", *name = NULL;
-    arena_init(&arena, 4096);
+    SCOPED_ARENA(arena, 4096);
     (void)value_get_text(outcome->body, "state", &arena, &state);
     if (strcmp(state, "rolled_back") == 0)
         log_error("monitor", "CRITICAL: Executing automatic rollback", "plan=%s", self->plan_id);
@@ -87,7 +86,6 @@ static void tell(const struct monitors *self, const struct outcome *outcome)
         log_warn("monitor",
                  strcmp(name, FLAG_DISABLE_NEW) == 0 ? "Flag update: DISABLE_NEW=1" : "Flag update",
                  "kill_switch=%s plan=%s", name, self->plan_id);
-    arena_done(&arena);
 }
 
 static void on_checked(void *context, const struct outcome *outcome)
@@ -213,7 +211,6 @@ static void look_after_completed(struct monitors *self, struct view *view, uint6
 static void lead(struct monitors *self, uint64_t now_ms)
 {
     struct service *service = self->service;
-    struct arena arena;
     if (self->term != service->now.term) {
         self->term = service->now.term;
         self->led_ms = now_ms;
@@ -225,7 +222,7 @@ static void lead(struct monitors *self, uint64_t now_ms)
     if (self->proposing || (!has_news && now_ms < self->look_ms))
         return;
     self->look_ms = now_ms + LOOK_AGAIN_MS;
-    arena_init(&arena, TASK_ARENA);
+    SCOPED_ARENA(arena, TASK_ARENA);
     struct view *view = state_view(service->state);
     const bool from_first = self->after[0] == '\0';
     look(self, view, &arena);
@@ -233,7 +230,6 @@ static void lead(struct monitors *self, uint64_t now_ms)
         look(self, view, &arena);
     look_after_completed(self, view, now_ms, &arena);
     state_view_close(service->state, view);
-    arena_done(&arena);
 }
 
 /* --- what the others do --- */
@@ -258,17 +254,14 @@ static bool add_news(void *context, struct kept_reading *kept)
 /* As msgpack, because reading JSON would be most of what samples cost the leader. @return false: they are too large */
 static bool pack_news(const struct monitor_readings *found, struct bytes *body)
 {
-    struct bytes packed;
     uint8_t head[5] = {MSGPACK_BIN_32};
-    bytes_init(&packed, MONITOR_PACKED_BYTES_MAX);
+    SCOPED_BYTES(packed, MONITOR_PACKED_BYTES_MAX);
     schema_pack(&monitor_readings_schema, found, &packed);
     put_u32(head + 1, (uint32_t)packed.length);
     value_map(body, 1);
     value_packed(body, "packed", span_of(head, sizeof head));
     bytes_append(body, packed.data, packed.length);
-    const bool fits = !packed.overflow;
-    bytes_done(&packed);
-    return fits;
+    return !packed.overflow;
 }
 
 static bool make_news(void *context, struct kept_reading *kept)
@@ -295,9 +288,8 @@ static void send_news(struct monitors *self, const char *url, const struct monit
                                      .context = self};
     struct client_call *call = NULL;
     struct error error = {0};
-    struct bytes body;
     json_t *json = NULL;
-    bytes_init(&body, 0);
+    SCOPED_BYTES(body, 0);
     if (pack_news(found, &body)) {
         request.body = bytes_span(&body);
         request.headers[0] = "Content-Type: application/msgpack";
@@ -309,7 +301,6 @@ static void send_news(struct monitors *self, const char *url, const struct monit
     else
         readings_each(self->readings, make_news, NULL);
     json_decref(json);
-    bytes_done(&body);
 }
 
 static void follow(struct monitors *self, uint64_t now_ms)
@@ -389,9 +380,8 @@ void monitor_sample_run(struct operation *operation)
     struct monitors *self = operation_room(operation);
     struct monitor_reading reading;
     struct error error = {0};
-    struct arena arena;
     struct plan_artifact artifact;
-    arena_init(&arena, READINGS_ARENA);
+    SCOPED_ARENA(arena, READINGS_ARENA);
     if (schema_from_json(&monitor_reading_schema, operation->body, &arena, &reading, &error) != ERROR_OK) {
         operation_refuse(operation, 422, "invalid_field", "%s", error.message);
     } else if (find_artifact(operation, reading.plan_id, &arena, &artifact)) {
@@ -402,7 +392,6 @@ void monitor_sample_run(struct operation *operation)
                          json_pack("{s:s, s:s, s:s, s:b}", "plan_id", reading.plan_id, "artifact",
                                    artifact.name, "host", reading.host, "heard", heard));
     }
-    arena_done(&arena);
 }
 
 void monitor_readings_run(struct operation *operation)
@@ -410,9 +399,8 @@ void monitor_readings_run(struct operation *operation)
     struct monitors *self = operation_room(operation);
     struct monitor_readings body;
     struct error error = {0};
-    struct arena arena;
     uint32_t heard = 0;
-    arena_init(&arena, READINGS_ARENA);
+    SCOPED_ARENA(arena, READINGS_ARENA);
     if (schema_from_json(&monitor_readings_schema, operation->body, &arena, &body, &error) != ERROR_OK ||
         (body.packed.bytes > 0 &&
          schema_unpack(&monitor_readings_schema, body.packed, &arena, &body, &error) != ERROR_OK)) {
@@ -422,7 +410,6 @@ void monitor_readings_run(struct operation *operation)
             heard += monitor_hear(self, body.readings[i].host, body.readings[i].artifact, &body.readings[i]);
         operation_answer(operation, 200, json_pack("{s:I}", "heard", (json_int_t)heard));
     }
-    arena_done(&arena);
 }
 
 /* --- its life --- */

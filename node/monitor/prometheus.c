@@ -51,14 +51,13 @@ static enum error_code send_query(const struct prometheus *self, const struct pl
 {
     const struct config *config = self->service->config;
     char url[2048], tenant[2048];
-    struct bytes body;
     if (self->outside == NULL)
         return error_set(error, ERROR_INVALID, "the leader %s has no prometheus.url in its settings",
                          config->name);
     const size_t length = strlen(config->prometheus_url);
     (void)text_print(url, sizeof url, "%.*s/api/v1/query",
                      (int)length - (config->prometheus_url[length - 1] == '/'), config->prometheus_url);
-    bytes_init(&body, 0);
+    SCOPED_BYTES(body, 0);
     if (times->window_ms == 0)
         prometheus_newest_write(counters, times->hosts, &body);
     else
@@ -73,7 +72,6 @@ static enum error_code send_query(const struct prometheus *self, const struct pl
         request.headers[0] = tenant;
     }
     const bool is_sent = outside_post(self->outside, &request) != NULL;
-    bytes_done(&body);
     return is_sent ? ERROR_OK : error_set(error, ERROR_BUSY, "too many queries are under way");
 }
 

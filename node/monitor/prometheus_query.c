@@ -32,16 +32,14 @@ static const char *narrow_to_names(const char *series, const char *label, const 
 /* @return NULL: there is no selector, or no host */
 static const char *narrow(const char *series, const char *label, json_t *hosts, struct arena *arena)
 {
-    struct bytes names;
     const char *host;
     json_t *unused;
     if (series == NULL || json_object_size(hosts) == 0)
         return hosts == NULL ? series : NULL;
-    bytes_init(&names, 0);
+    SCOPED_BYTES(names, 0);
     json_object_foreach(hosts, host, unused) bytes_printf(&names, "%s|", host);
     names.data[names.length - 1] = '\0';
     series = narrow_to_names(series, label, (const char *)names.data, arena);
-    bytes_done(&names);
     return series;
 }
 
@@ -106,15 +104,13 @@ static const char *say_newest(const char *series, const char *label, struct aren
 void prometheus_newest_write(const struct plan_prometheus *counters, json_t *hosts, struct bytes *out)
 {
     const char *label = counters->host_label;
-    struct arena arena;
-    arena_init(&arena, QUERY_ARENA_BYTES);
+    SCOPED_ARENA(arena, QUERY_ARENA_BYTES);
     const char *const parts[][2] = {
         {TIME "errors",
          arena_printf(&arena, "timestamp(%s)", narrow(counters->errors, label, hosts, &arena))},
         {TIME "requests", say_newest(narrow(counters->requests, label, hosts, &arena), label, &arena)},
         {TIME "query", "vector(time())"}};
     write_parts(parts, sizeof parts / sizeof parts[0], label, &arena, out);
-    arena_done(&arena);
 }
 
 /* The selector of errors, with 4xx in place of its status. NULL: it has none */
@@ -192,8 +188,7 @@ static struct selectors select_hosts(const struct plan_prometheus *counters, boo
 void prometheus_query_write(const struct plan_prometheus *counters, struct prometheus_times times,
                             struct bytes *out)
 {
-    struct arena arena;
-    arena_init(&arena, QUERY_ARENA_BYTES);
+    SCOPED_ARENA(arena, QUERY_ARENA_BYTES);
     CHECK(times.hosts == NULL || json_object_size(times.hosts) > 0, "a query about no host");
     const struct selectors now = select_hosts(counters, times.has_signs, times.hosts, &arena),
                            past = times.is_survey
@@ -220,7 +215,6 @@ void prometheus_query_write(const struct plan_prometheus *counters, struct prome
     write_parts(parts, sizeof parts / sizeof parts[0], counters->host_label, &arena, out);
     if (times.end_ms != 0)
         bytes_printf(out, "&time=%" PRIu64 ".%03" PRIu64, times.end_ms / 1000, times.end_ms % 1000);
-    arena_done(&arena);
 }
 
 /* --- the answer --- */

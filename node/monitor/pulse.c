@@ -108,19 +108,17 @@ static bool is_outdated(const struct collector *self, const struct kept_reading 
 /* Labels seldom change, so each host is read only now and then. */
 static void place_reading(const struct collector *self, struct kept_reading *kept)
 {
-    struct arena one;
     struct host host;
     if (kept->place.declared == self->environments.index &&
         (self->environments.count == 0 || self->now_ms < kept->place.until_ms))
         return;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const bool is_known = host_read(view_reader(self->view), kept->host, &one, &host);
     kept->place.environment =
         is_known ? environment_of_labels(&self->environments, host.labels, host.label_count) : PRODUCTION;
     kept->place.declared = self->environments.index;
     kept->place.until_ms =
         is_known ? self->now_ms + PLACE_MS + span_hash(span_text(kept->host)) % PLACE_MS : 0;
-    arena_done(&one);
 }
 
 /* Only errors have a window. Slow requests and latency, which nothing here judges, come from the last reports. */
@@ -164,13 +162,11 @@ static struct error_limits read_limits(struct view *view, const char *artifact, 
 {
     const struct reader reader = view_reader(view);
     struct plan plan;
-    struct arena one;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const char *plan_id = plan_of_version(reader, artifact, version, &one);
     if (plan_id == NULL || !plan_read_alone(reader, plan_id, &one, &plan))
         plan = (struct plan){0};
     const struct error_limits limits = serving_find_limits(&plan);
-    arena_done(&one);
     return limits;
 }
 

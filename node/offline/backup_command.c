@@ -323,20 +323,18 @@ static void find_unpacked_path(char out[PATH_TEXT_BYTES], const char *data_dir, 
 static void warn_of_tokens(const char *data_dir)
 {
     struct error error = {0};
-    struct bytes tokens;
     json_t *note = NULL;
     const bool is_lost = restore_note_read(data_dir, &note, &error) == ERROR_OK && access_today_is_lost(note);
     json_decref(note);
     if (!is_lost)
         return;
-    bytes_init(&tokens, 0);
+    SCOPED_BYTES(tokens, 0);
     puts("Mind: " ACCESS_LOST ".");
     if (access_today_list_tokens(data_dir, &tokens, &error) != ERROR_OK)
         bytes_printf(&tokens, "  see autonomy access token list (%s)\n", error.message);
     if (tokens.length > 0)
         printf("These tokens stay valid, even if they were revoked since the backup:\n%.*s",
                (int)tokens.length, (const char *)tokens.data);
-    bytes_done(&tokens);
 }
 
 /** A backup doesn't name its authority, so a new machine may have another one. */
@@ -351,14 +349,12 @@ static void warn_of_authority(const struct config *config)
 static void warn_of_unreadable(const struct config *config)
 {
     char store[PATH_TEXT_BYTES];
-    struct bytes lines;
-    bytes_init(&lines, 0);
+    SCOPED_BYTES(lines, 0);
     path_join(store, config->data_dir, RESTORE_STORE);
     if (!restore_is_staged(config->data_dir))
         backup_name_unreadable_offline(config, store, &lines);
     if (lines.length > 0)
         printf("Mind:%.*s\n", (int)lines.length, (const char *)lines.data);
-    bytes_done(&lines);
 }
 
 /** @param config  of the node; NULL: into a new folder */
@@ -375,10 +371,9 @@ static int restore_into(const struct arguments *arguments, const struct config *
                                       .principal = arguments->principal,
                                       .reason = arguments->reason};
     struct error error = {0};
-    struct bytes replaced;
     json_t *manifest = NULL;
     uint64_t wall_ms = clock_utc_ms();
-    bytes_init(&replaced, 0);
+    SCOPED_BYTES(replaced, 0);
     if (config)
         warn_of_authority(config);
     enum error_code code = config ? restore_here(&request, config, wall_ms, &replaced, &manifest, &error)
@@ -405,7 +400,6 @@ static int restore_into(const struct arguments *arguments, const struct config *
         warn_of_tokens(data_dir);
     if (code == ERROR_OK && config)
         warn_of_unreadable(config);
-    bytes_done(&replaced);
     json_decref(manifest);
     return code == ERROR_OK ? EXIT_CLEAN : fail(&error);
 }

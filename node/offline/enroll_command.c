@@ -504,14 +504,12 @@ static enum error_code make_authority(const struct arguments *arguments, struct 
 static enum error_code init_files(const struct arguments *arguments, const struct authority *authority,
                                   struct error *error)
 {
-    struct bytes config;
-    bytes_init(&config, 0);
+    SCOPED_BYTES(config, 0);
     enum error_code code = check_free(arguments, error);
     if (code == ERROR_OK)
         code = make_config(arguments, NULL, &config, error);
     if (code == ERROR_OK)
         code = write_files(arguments, authority, &config, true, error);
-    bytes_done(&config);
     return code;
 }
 
@@ -545,7 +543,6 @@ static int run_join(struct arguments *arguments)
 {
     struct error error = {0};
     struct authority *authority = NULL;
-    struct bytes config;
     CHECK(arguments->url != NULL, "read_arguments() wants it");
     if (strncmp(arguments->url, "https://", 8) != 0)
         return wrong_usage(arguments->verb, "the URL of a node begins with https://");
@@ -554,7 +551,7 @@ static int run_join(struct arguments *arguments)
                                            .url = arguments->url,
                                            .name = arguments->name,
                                            .dir = arguments->dir};
-    bytes_init(&config, 0);
+    SCOPED_BYTES(config, 0);
     if ((!arguments->invitation_file ||
          invitation_read(arguments->invitation_file, arguments->invitation, &error) == ERROR_OK) &&
         check_free(arguments, &error) == ERROR_OK &&
@@ -563,7 +560,6 @@ static int run_join(struct arguments *arguments)
         forbid_founding(arguments->data_dir, &error) == ERROR_OK)
         (void)!write_files(arguments, authority, &config, false, &error);
     authority_free(authority);
-    bytes_done(&config);
     if (error.code != ERROR_OK)
         return fail(arguments, &error);
     invitation_trade_over(arguments->dir);
@@ -605,9 +601,8 @@ static enum error_code check_same_config(const struct arguments *arguments, stru
 {
     char path[PATH_TEXT_BYTES];
     struct config found = {0}, wanted = {0};
-    struct bytes text;
     const char *difference = NULL;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     path_join(path, arguments->dir, "autonomyd.yaml");
     if (config_load(path, &found, error) == ERROR_OK &&
         make_config(arguments, NULL, &text, error) == ERROR_OK &&
@@ -615,7 +610,6 @@ static enum error_code check_same_config(const struct arguments *arguments, stru
         difference = find_difference(&found, &wanted);
     config_done(&found);
     config_done(&wanted);
-    bytes_done(&text);
     return difference ? error_set(error, ERROR_EXISTS, "%s has %s", path, difference) : error->code;
 }
 

@@ -195,7 +195,6 @@ static enum error_code force_quorum(struct service *service, void *context, stru
 {
     struct forcing *self = context;
     struct consensus_status status;
-    struct bytes record;
     struct survivor node = {.config = service->config, .loop = service->loop, .level = service->level};
     if (consensus_survey(service->consensus, &node.survey, error) != ERROR_OK)
         return error->code;
@@ -209,12 +208,11 @@ static enum error_code force_quorum(struct service *service, void *context, stru
                "Prefer "
                "another node. (%s)\n",
                state_condemned(service->state));
-    bytes_init(&record, 0);
+    SCOPED_BYTES(record, 0);
     enum error_code code = prepare(self, &node, &record, error);
     state_view_close(service->state, node.view);
     if (code == ERROR_OK && !self->arguments->dry_run)
         code = consensus_force_quorum(service->consensus, bytes_span(&record), error);
-    bytes_done(&record);
     return code;
 }
 
@@ -266,7 +264,6 @@ static enum error_code force_state(struct forcing *self, struct survivor node, c
     struct fsm_state state;
     struct machine_state stored;
     struct consensus_member own = {0};
-    struct bytes record;
     snprintf(log, sizeof log, "%s/log", config->data_dir);
     fsm_describe(fsm, &state);
     state_to_machine(&state, &stored);
@@ -279,11 +276,10 @@ static enum error_code force_state(struct forcing *self, struct survivor node, c
     node.node_id = own.node_id;
     node.time_ms = (uint64_t)((int64_t)clock_wall_ms(&clock) + state.ahead_ms);
     node.level = state.level;
-    bytes_init(&record, 0);
+    SCOPED_BYTES(record, 0);
     enum error_code code = prepare(self, &node, &record, error);
     if (code == ERROR_OK && !self->arguments->dry_run)
         code = consensus_force_state(log, folder, &stored, &own, bytes_span(&record), error);
-    bytes_done(&record);
     return code;
 }
 

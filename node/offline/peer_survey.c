@@ -32,11 +32,10 @@ static struct peer *member_of(struct peer_survey *self, uint64_t node_id)
 
 void peer_survey_add_recorded(struct view *view, uint64_t own_id, struct peer_survey *out)
 {
-    struct arena arena;
     struct member_info *rows = NULL;
     struct error error = {0};
     uint32_t count = 0;
-    arena_init(&arena, MEMBERS_ARENA);
+    SCOPED_ARENA(arena, MEMBERS_ARENA);
     if (view_member_list(view, &arena, &rows, &count, &error) != ERROR_OK)
         count = 0; /* the log names them, too */
     for (uint32_t i = 0; i < count; i++) {
@@ -49,7 +48,6 @@ void peer_survey_add_recorded(struct view *view, uint64_t own_id, struct peer_su
         if (rows[i].address && rows[i].address[0])
             snprintf(member->address, sizeof member->address, "%s", rows[i].address);
     }
-    arena_done(&arena);
 }
 
 static bool has_url(const struct peer_survey *self, const char *url)

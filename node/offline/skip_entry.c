@@ -128,11 +128,9 @@ static enum error_code skip_entry(struct service *service, void *context, struct
 {
     const struct recover_arguments *arguments = context;
     struct entry_skip_about about;
-    struct bytes entry, command;
-    struct arena arena;
-    bytes_init(&entry, 0);
-    bytes_init(&command, 0);
-    arena_init(&arena, 2 * COMMAND_BYTES_MAX + (64u << 20));
+    SCOPED_BYTES(entry, 0);
+    SCOPED_BYTES(command, 0);
+    SCOPED_ARENA(arena, 2 * COMMAND_BYTES_MAX + (64u << 20));
     enum error_code code = consensus_command(service->consensus, arguments->index, &entry, error);
     if (code == ERROR_OK)
         code = entry_skip_make(bytes_span(&entry), &arena, &about, &command, error);
@@ -146,9 +144,6 @@ static enum error_code skip_entry(struct service *service, void *context, struct
         if (arguments->yes && code == ERROR_OK)
             code = replace(service, arguments, bytes_span(&command), error);
     }
-    arena_done(&arena);
-    bytes_done(&command);
-    bytes_done(&entry);
     return code;
 }
 

@@ -32,13 +32,11 @@ static void path_make(char path[PATH_BYTES], const char *data_dir)
 /** @return an empty list when there is no file */
 static enum error_code file_read(const char *path, json_t **out, struct error *error)
 {
-    struct bytes text;
-    bytes_init(&text, DISK_SMALL_BYTES_MAX);
+    SCOPED_BYTES(text, DISK_SMALL_BYTES_MAX);
     enum error_code code = disk_small_read(path, &text, error);
     *out = NULL;
     if (code == ERROR_OK)
         code = json_parse(bytes_span(&text), out, error);
-    bytes_done(&text);
     if (code != ERROR_OK && code != ERROR_NOT_FOUND)
         return code;
     if (!*out)

@@ -192,16 +192,14 @@ static struct measured_node measure_node(struct probe *self, uint32_t node, stru
         .changes = lane->changes,
         .is_silent = lane->changes == 0 || (lane->is_waiting && self->now_ms > lane->waiting_ms + SILENT_MS)};
     json_t *waits = json_array();
-    struct bytes packed;
     for (uint64_t step = 0, last = find_step(self); step <= last; step++) {
         json_array_append_new(waits, json_integer((json_int_t)lane->waits_ms[step]));
         out.longest_wait_ms = larger(out.longest_wait_ms, lane->waits_ms[step]);
     }
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     CHECK(value_from_json(waits, &packed, NULL) == ERROR_OK, "a list of numbers can be packed");
     out.waits_ms =
         span_of(memcpy(arena_new(arena, packed.length), packed.data, packed.length), packed.length);
-    bytes_done(&packed);
     json_decref(waits);
     return out;
 }

@@ -270,14 +270,12 @@ static void on_proposed(void *context, const struct result *result, const struct
 /** Answers as the state machine would, for an attempt that is in no log. */
 static void change_refuse(struct change *change, enum result_code code, const char *detail)
 {
-    struct bytes body;
-    bytes_init(&body, 0);
+    SCOPED_BYTES(body, 0);
     value_map(&body, 1);
     value_text(&body, "detail", detail);
     const struct outcome outcome = {
         .code = code, .term = change->service->now.term, .body = bytes_span(&body)};
     change_answer(change, &outcome);
-    bytes_done(&body);
 }
 
 /** Refuses a command that would stop the nodes of an older build. It is in no log, so nothing happened. */
@@ -475,9 +473,8 @@ void change_by_node(struct service *self, struct own_command command, const char
 static void begin_own(struct service *self, struct own_command own, const struct command_origin *origin,
                       enum sender sender, service_done_fn *done, void *context)
 {
-    struct bytes command;
     struct error error = {0};
-    bytes_init(&command, COMMAND_BYTES_MAX);
+    SCOPED_BYTES(command, COMMAND_BYTES_MAX);
     enum error_code code = own_command_encode(own, origin, &command, &error);
     if (code == ERROR_OK) {
         change_begin(self,
@@ -489,7 +486,6 @@ static void begin_own(struct service *self, struct own_command own, const struct
     } else {
         change_fail_unsent(code, error.message, done, context);
     }
-    bytes_done(&command);
 }
 
 void change_from(struct service *self, struct own_command own, const struct command_origin *origin,

@@ -109,9 +109,8 @@ static void trip_fail(struct trip *self, enum error_code code, const char *why)
 /** Tells each rider its outcome, up to the first that can't be read. */
 static enum error_code trip_read(struct trip *self, struct span body, bool is_several, struct error *error)
 {
-    struct arena arena;
     enum error_code code = ERROR_OK;
-    arena_init(&arena, 4u * INTERNAL_BODY_MAX);
+    SCOPED_ARENA(arena, 4u * INTERNAL_BODY_MAX);
     for (uint32_t i = 0; i < self->count && code == ERROR_OK; i++) {
         struct span packed = body;
         struct outcome outcome;
@@ -120,7 +119,6 @@ static enum error_code trip_read(struct trip *self, struct span body, bool is_se
         else if ((code = outcome_decode(packed, &arena, &outcome, error)) == ERROR_OK)
             trip_tell(self, i, &outcome);
     }
-    arena_done(&arena);
     return code;
 }
 
@@ -227,17 +225,15 @@ static void trip_begin(struct forwards *self)
 {
     struct service *service = self->service;
     struct trip *trip = memory_new(sizeof *trip);
-    struct bytes body;
     *trip = (struct trip){.forwards = self, .to = service->now.taker_id, .holds = 1};
     link_append(&self->trips, &trip->link);
-    bytes_init(&body, 0);
+    SCOPED_BYTES(body, 0);
     const uint64_t deadline_ms = trip_board(trip, &body);
     CHECK(trip->count > 0, "a request to the leader without a change");
     if (may_take_wire(trip))
         trip->wired = wired_call(service, trip->to, WIRED_CHANGES, bytes_span(&body), on_wired_answer, trip);
     if (trip->wired == NULL)
         trip_send_by_http(trip, bytes_span(&body), deadline_ms);
-    bytes_done(&body);
     trip_drop(trip);
 }
 

@@ -48,15 +48,13 @@ void outbox_turn(struct outbox *self)
         .source = item->source, .request_id = item->request_id, .principal = item->principal};
     const struct schema *schema = item->command->schema;
     struct error error = {0};
-    struct arena arena;
-    arena_init(&arena, BODY_ARENA);
+    SCOPED_ARENA(arena, BODY_ARENA);
     void *body = arena_new(&arena, schema->bytes);
     if (schema_unpack(schema, bytes_span(&item->body), &arena, body, &error) == ERROR_OK)
         change_from(self->service, (struct own_command){item->command, body, schema->bytes}, &origin, on_sent,
                     self);
     else
         change_fail_unsent(ERROR_INVALID, error.message, on_sent, self);
-    arena_done(&arena);
 }
 
 void outbox_put(struct outbox *self, struct outbox_item *item, struct own_command command)
@@ -79,12 +77,10 @@ bool outbox_is_empty(const struct outbox *self)
 bool outbox_has(const struct outbox *self, struct own_command command)
 {
     const struct outbox_item *item = self->first;
-    struct bytes body;
-    bytes_init(&body, 0);
+    SCOPED_BYTES(body, 0);
     own_command_pack(command, &body);
     while (item && (item->command != command.type || !span_equal(bytes_span(&item->body), bytes_span(&body))))
         item = item->next;
-    bytes_done(&body);
     return item != NULL;
 }
 

@@ -168,31 +168,27 @@ static void round_ended(struct service *self, const struct outcome *outcome)
 static void on_round_answer(void *context, const struct client_answer *answer)
 {
     struct service *self = context;
-    struct arena arena;
     struct outcome outcome = {.error = ERROR_UNAVAILABLE};
     struct error error = {0};
     self->reads->round_call = NULL;
-    arena_init(&arena, 4u * INTERNAL_BODY_MAX);
+    SCOPED_ARENA(arena, 4u * INTERNAL_BODY_MAX);
     if (answer->error != ERROR_OK)
         snprintf(outcome.message, sizeof outcome.message, "%s", answer->message);
     else if (outcome_decode(answer->body, &arena, &outcome, &error) != ERROR_OK)
         snprintf(outcome.message, sizeof outcome.message, "the leader answered %u", answer->status);
     round_ended(self, &outcome);
-    arena_done(&arena);
 }
 
 static void on_wired_answer(void *context, struct span answer)
 {
     struct service *self = context;
-    struct arena arena;
     struct outcome outcome = {.error = ERROR_UNAVAILABLE, .message = WIRED_LOST};
     struct error error = {0};
     self->reads->round_wired = NULL;
-    arena_init(&arena, 4u * INTERNAL_BODY_MAX);
+    SCOPED_ARENA(arena, 4u * INTERNAL_BODY_MAX);
     if (answer.bytes > 0 && outcome_decode(answer, &arena, &outcome, &error) != ERROR_OK)
         snprintf(outcome.message, sizeof outcome.message, "the leader's answer can't be read");
     round_ended(self, &outcome);
-    arena_done(&arena);
 }
 
 static bool is_asking(const struct reads *self)

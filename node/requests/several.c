@@ -38,10 +38,9 @@ static void several_drop(struct several *self)
 {
     static const struct outcome left_out = {.error = ERROR_UNKNOWN,
                                             .message = "the leader's answer had no room for it"};
-    struct bytes body;
     if (atomic_fetch_sub(&self->holds, 1) > 1)
         return;
-    bytes_init(&body, 0);
+    SCOPED_BYTES(body, 0);
     for (struct one *one = self->each; one < self->each + self->count; one++) {
         if (body.length + one->outcome.length > OUTCOME_BYTES_MAX) {
             bytes_clear(&one->outcome);
@@ -51,7 +50,6 @@ static void several_drop(struct several *self)
         bytes_done(&one->outcome);
     }
     self->done(self->context, bytes_span(&body));
-    bytes_done(&body);
     free(self);
 }
 
@@ -89,13 +87,12 @@ void several_start(struct service *service, struct span commands, uint64_t deadl
     const uint32_t count = several_count(commands);
     struct several *self = memory_zero(1, sizeof *self + count * sizeof self->each[0]);
     struct span command;
-    struct arena scratch;
     CHECK(count > 0, "%zu bytes aren't several commands", commands.bytes);
     self->done = done;
     self->context = context;
     self->count = count;
     atomic_init(&self->holds, count + 1);
-    arena_init(&scratch, COMMAND_ARENA_BYTES_MAX);
+    SCOPED_ARENA(scratch, COMMAND_ARENA_BYTES_MAX);
     for (struct one *one = self->each; several_next(&commands, &command); one++) {
         one->several = self;
         one->call = (struct service_call){.command = command,
@@ -106,6 +103,5 @@ void several_start(struct service *service, struct span commands, uint64_t deadl
         bytes_init(&one->outcome, 0);
         one_start(one, service, &scratch);
     }
-    arena_done(&scratch);
     several_drop(self);
 }

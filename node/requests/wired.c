@@ -44,11 +44,9 @@ static void answer_caller(void *context, struct span answer)
 
 static void on_confirmed(void *context, const struct outcome *outcome)
 {
-    struct bytes packed;
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     outcome_encode(outcome, &packed);
     answer_caller(context, bytes_span(&packed));
-    bytes_done(&packed);
 }
 
 static void start_confirm(struct served *self, uint64_t deadline_ms)

@@ -14,15 +14,13 @@ const char *explain_name(const struct service *service, const struct consensus_m
 static const char *list_names(const struct service *service, uint32_t bits, const char *separator,
                               char out[NAMES_BYTES])
 {
-    struct bytes names;
-    bytes_init(&names, 0);
+    SCOPED_BYTES(names, 0);
     for (uint32_t i = 0; i < service->now.member_count; i++)
         if ((service->now.members[i].bit & bits) != 0)
             bytes_printf(&names, "%s%s", names.length > 0 ? separator : "",
                          explain_name(service, &service->now.members[i]));
     (void)text_print(out, NAMES_BYTES, "%.*s", (int)names.length,
                      names.length > 0 ? (const char *)names.data : "");
-    bytes_done(&names);
     return out;
 }
 
@@ -82,13 +80,11 @@ static void explain_verdict(const struct service *service, const struct choice *
 void explain_choice(const struct service *service, const struct choice *choice, bool has_asked,
                     char out[CONVERSION_TEXT_BYTES])
 {
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     bytes_append_text(&text, CONVERSION_NEEDED ". ");
     if (service->now.is_apart || service->now.removed)
         bytes_printf(&text, "But %s", absence(service));
     else
         explain_verdict(service, choice, has_asked, &text);
     (void)text_print(out, CONVERSION_TEXT_BYTES, "%.*s", (int)text.length, (const char *)text.data);
-    bytes_done(&text);
 }

@@ -35,16 +35,14 @@ static void remove_file(const char *data_dir, const char *name)
 static bool take_file(const char *data_dir, const char *name, char out[ORDER_BYTES])
 {
     char path[PATH_TEXT_BYTES];
-    struct bytes text;
     path_join(path, data_dir, name);
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     const bool is_read =
         disk_exists(path) && disk_small_read(path, &text, &(struct error){0}) == ERROR_OK && text.length > 0;
     if (is_read) {
         (void)text_print(out, ORDER_BYTES, "%.*s", (int)text.length, (const char *)text.data);
         remove_file(data_dir, name);
     }
-    bytes_done(&text);
     return is_read;
 }
 

@@ -24,17 +24,15 @@ static enum error_code note_entry(void *context, const struct entry *entry, stru
 {
     struct logged_urls *self = context;
     char key[KEY_BYTES];
-    struct arena arena;
     struct command command;
     self->read_index = entry->index;
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     if (entry->type == ENTRY_COMMAND && command_decode(entry->data, &arena, &command, NULL) == ERROR_OK &&
         command.type == &member_add_command) {
         const struct member_add *member = command.body;
         if (text_given(member->url))
             json_object_set_new(self->by_node, name_key(member->node_id, key), json_string(member->url));
     }
-    arena_done(&arena);
     return ERROR_OK;
 }
 

@@ -337,8 +337,7 @@ static void gather_ballots(const struct compare *self, struct poll *out)
 
 static void say_difference(const struct compare *self, const struct poll *poll, char why[TROUBLE_BYTES])
 {
-    struct bytes names;
-    bytes_init(&names, 0);
+    SCOPED_BYTES(names, 0);
     for (const struct ballot *other = poll->ballots; other < poll->ballots + NODES_MAX; other++)
         if (other->has_hash && !ballots_agree(other, poll->own))
             bytes_printf(&names, "%s%s", names.length > 0 ? ", " : "",
@@ -346,7 +345,6 @@ static void say_difference(const struct compare *self, const struct poll *poll, 
     (void)text_print(why, TROUBLE_BYTES, "at index %" PRIu64 ", the state of %s differs from that of %.*s",
                      self->round.index, self->service->config->name, (int)names.length,
                      names.length > 0 ? (const char *)names.data : "");
-    bytes_done(&names);
 }
 
 static void note_dispute(struct compare *self, const struct poll *poll)

@@ -191,14 +191,12 @@ static void plan_first_pass(struct pass *self)
     const struct service *service = self->service;
     const uint64_t every_ms = service->config->scrub_every_ms, wall_ms = clock_wall_ms(&service->clock);
     struct error error = {0};
-    struct bytes record;
-    bytes_init(&record, DISK_SMALL_BYTES_MAX);
+    SCOPED_BYTES(record, DISK_SMALL_BYTES_MAX);
     if (disk_small_read(self->path, &record, &error) == ERROR_OK && record.length >= RECORD_BYTES &&
         get_u64(record.data) <= wall_ms) {
         self->passed_ms = get_u64(record.data);
         self->passed_bytes = get_u64(record.data + 8);
     }
-    bytes_done(&record);
     const uint64_t age_ms = wall_ms - self->passed_ms;
     self->due_ms =
         clock_now_ms(&service->clock) + every_ms / START_SHARE + (age_ms < every_ms ? every_ms - age_ms : 0);

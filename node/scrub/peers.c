@@ -45,9 +45,8 @@ bool peers_hear(struct peers *self, const struct json_t *json)
 {
     struct scrub_report report = {0};
     struct error error = {0};
-    struct arena arena;
     struct peer *peer = NULL;
-    arena_init(&arena, REPORT_ARENA_BYTES);
+    SCOPED_ARENA(arena, REPORT_ARENA_BYTES);
     if (schema_from_json(&scrub_report_schema, json, &arena, &report, &error) == ERROR_OK)
         peer = find_sender(self, &report);
     if (peer != NULL) {
@@ -60,7 +59,6 @@ bool peers_hear(struct peers *self, const struct json_t *json)
         self->on_report(self->context, peer, &report);
         agenda_note_news(&self->service->agenda);
     }
-    arena_done(&arena);
     return peer != NULL;
 }
 

@@ -97,10 +97,9 @@ static void answer_if_recorded(struct operation *operation)
     struct service *self = operation->service;
     struct audit_record record;
     struct error error = {0};
-    struct arena arena;
     if (own(operation)->index > self->applied_index)
         return;
-    arena_init(&arena, RECORDS_ARENA);
+    SCOPED_ARENA(arena, RECORDS_ARENA);
     struct view *view = state_view(self->state);
     enum error_code code =
         open_action_outcome(view, ACTION_RECOVERY, own(operation)->index, &arena, &record, &error);
@@ -116,7 +115,6 @@ static void answer_if_recorded(struct operation *operation)
                                    said_of(&record, "strategy"), "holder", said_of(&record, "holder"),
                                    "message", said_of(&record, "detail"), "index",
                                    (json_int_t)own(operation)->index, "audit_seq", (json_int_t)record.seq));
-    arena_done(&arena);
 }
 
 /* --- request and outcome --- */
@@ -198,12 +196,11 @@ static bool find_node(struct operation *operation, const char *text)
 {
     struct service *self = operation->service;
     struct view *view = state_view(self->state);
-    struct arena arena;
     struct member_info *rows = NULL;
     struct error error = {0};
     uint32_t count = 0;
     bool living = false, lost = false;
-    arena_init(&arena, MEMBERS_ARENA);
+    SCOPED_ARENA(arena, MEMBERS_ARENA);
     if (view_member_list(view, &arena, &rows, &count, &error) != ERROR_OK)
         count = 0;
     for (uint32_t i = 0; i < count && !living; i++) {
@@ -219,7 +216,6 @@ static bool find_node(struct operation *operation, const char *text)
         snprintf(own(operation)->name, sizeof own(operation)->name, "%s", rows[i].name);
         snprintf(own(operation)->url, sizeof own(operation)->url, "%s", rows[i].url);
     }
-    arena_done(&arena);
     state_view_close(self->state, view);
     return own(operation)->url[0] != '\0';
 }
@@ -555,8 +551,7 @@ static bool is_repeat(struct operation *operation)
     struct service *self = operation->service;
     struct audit_record record;
     struct error error = {0};
-    struct arena arena;
-    arena_init(&arena, RECORDS_ARENA);
+    SCOPED_ARENA(arena, RECORDS_ARENA);
     struct view *view = state_view(self->state);
     const bool is = view_audit_of_request(view, operation->principal, operation->request_id, &arena, &record,
                                           &error) == ERROR_OK &&
@@ -564,7 +559,6 @@ static bool is_repeat(struct operation *operation)
     if (is)
         own(operation)->index = record.index;
     state_view_close(self->state, view);
-    arena_done(&arena);
     return is;
 }
 

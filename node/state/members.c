@@ -40,11 +40,10 @@ static void keep(struct members *self, const struct member_info *member)
 void members_read(struct members *self, struct state *state)
 {
     struct view *view = state_view(state);
-    struct arena arena;
     struct member_info *members = NULL;
     struct error error = {0};
     uint32_t count = 0;
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     const struct cluster_label label = label_read(view_reader(view));
     self->is_current = view_member_list(view, &arena, &members, &count, &error) == ERROR_OK;
     if (self->is_current) {
@@ -58,7 +57,6 @@ void members_read(struct members *self, struct state *state)
         log_warn("status", "members can't be read", "error=\"%s\"", error.message);
     }
     self->index = view_index(view); /* the same state would say the same again */
-    arena_done(&arena);
     state_view_close(state, view);
 }
 

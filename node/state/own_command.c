@@ -19,15 +19,13 @@ enum error_code own_command_encode(struct own_command command, const struct comm
 {
     const size_t start = out->length;
     struct command_header header;
-    struct arena arena;
     check_body_size(command);
     enum error_code code = command_encode_from(command.type, origin, 0, command.body, out, error);
     if (code != ERROR_OK)
         return code;
     /* An entry that can't be decoded would stop every node, so decode it here first. */
-    arena_init(&arena, DECODED_BYTES_MAX);
+    SCOPED_ARENA(arena, DECODED_BYTES_MAX);
     code = command_inspect(span_of(out->data + start, out->length - start), &arena, &header, error);
-    arena_done(&arena);
     if (code != ERROR_OK)
         out->length = start;
     return code;

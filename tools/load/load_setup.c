@@ -154,12 +154,10 @@ enum error_code load_prepare(const struct load_setting *setting, struct error *e
         code = error_set(error, ERROR_UNAVAILABLE, "connecting: %s", strerror(errno));
     struct channel channel;
     channel_open(&channel, fd, setting->secure, workload->grpc_method != NULL);
-    struct bytes request;
-    bytes_init(&request, LOAD_REQUEST_BYTES_MAX);
+    SCOPED_BYTES(request, LOAD_REQUEST_BYTES_MAX);
     if (code == ERROR_OK)
         code = workload->grpc_method != NULL ? prepare_by_grpc(setting, &channel, &request, error)
                                              : prepare_in_turn(workload, &channel, &request, error);
-    bytes_done(&request);
     channel_close(&channel);
     return code;
 }

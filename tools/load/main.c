@@ -165,12 +165,10 @@ int main(int argc, char **argv)
         fprintf(stderr, "autonomy_bench: %s\n", error.message);
         return ENVIRONMENT;
     }
-    struct bytes text;
-    bytes_init(&text, REPORT_BYTES_MAX);
+    SCOPED_BYTES(text, REPORT_BYTES_MAX);
     (json ? report_json : report_text)(&setting, &result, &text);
     fwrite(text.data, 1, text.length, stdout);
     if (setting.workload.answer == fleet_answer)
         fleet_tell(&setting.workload, stderr);
-    bytes_done(&text);
     return result.latency.count > 0 ? 0 : 1;
 }

@@ -41,45 +41,38 @@ static void value(char *text, uint32_t length, uint64_t number)
 
 static void flag_define(const struct workload *self, uint64_t number, struct bytes *out)
 {
-    struct bytes body;
     char path[64];
-    bytes_init(&body, BODY_BYTES_MAX);
+    SCOPED_BYTES(body, BODY_BYTES_MAX);
     bytes_append_text(&body, "{\"type\":\"string\",\"default\":\"\",\"reason\":\"load\"}");
     snprintf(path, sizeof path, "/v1/flags/bench-%" PRIu64 "/definition", number % self->keys);
     frame(self, out, "PUT", path, &body);
-    bytes_done(&body);
 }
 
 static void flag_set(const struct workload *self, uint64_t number, struct bytes *out)
 {
-    struct bytes body;
     char path[64], text[WORKLOAD_VALUE_BYTES_MAX + 1];
     value(text, self->value_bytes, number);
-    bytes_init(&body, BODY_BYTES_MAX);
+    SCOPED_BYTES(body, BODY_BYTES_MAX);
     bytes_printf(&body, "{\"value\":\"%s\",\"reason\":\"load\"}", text);
     snprintf(path, sizeof path, "/v1/flags/bench-%" PRIu64, number % self->keys);
     frame(self, out, "PUT", path, &body);
-    bytes_done(&body);
 }
 
 static void plan_create(const struct workload *self, uint64_t number, struct bytes *out)
 {
-    struct bytes body;
-    bytes_init(&body, BODY_BYTES_MAX);
+    SCOPED_BYTES(body, BODY_BYTES_MAX);
     bytes_printf(&body,
                  "{\"plan_id\":\"bench-%s-%" PRIu64
                  "\",\"artifact\":{\"name\":\"bench\",\"version\":\"1.0.%" PRIu64
                  "\"},\"stages\":[{\"stage_id\":\"all\",\"target\":{\"percent\":100}}],\"reason\":\"load\"}",
                  self->run, number, number);
     frame(self, out, "POST", "/v1/rollouts", &body);
-    bytes_done(&body);
 }
 
 /* For all hosts, in two steps: each plan of a run takes them to a version of its own. */
 static void plan_publish(const struct workload *self, uint64_t number, struct bytes *out)
 {
-    struct bytes body;
-    bytes_init(&body, BODY_BYTES_MAX);
+    SCOPED_BYTES(body, BODY_BYTES_MAX);
     bytes_printf(
         &body,
         "{\"plan_id\":\"bench-%s-%" PRIu64 "\",\"artifact\":{\"name\":\"bench\",\"version\":\"1.0.%" PRIu64
@@ -87,7 +80,6 @@ static void plan_publish(const struct workload *self, uint64_t number, struct by
         "\"reason\":\"load\"}",
         self->run, number, number);
     frame(self, out, "POST", "/v1/rollouts?publish=true", &body);
-    bytes_done(&body);
 }
 
 static void flag_read(const struct workload *self, uint64_t number, struct bytes *out)
@@ -168,9 +160,8 @@ static void etcd_put_record(const struct workload *self, uint64_t number, struct
 
 static void etcd_txn(const struct workload *self, uint64_t number, struct bytes *out)
 {
-    struct bytes put, operation;
-    bytes_init(&put, BODY_BYTES_MAX);
-    bytes_init(&operation, BODY_BYTES_MAX);
+    SCOPED_BYTES(put, BODY_BYTES_MAX);
+    SCOPED_BYTES(operation, BODY_BYTES_MAX);
     for (int i = 0; i < 2; i++) {
         bytes_clear(&put);
         bytes_clear(&operation);
@@ -178,8 +169,6 @@ static void etcd_txn(const struct workload *self, uint64_t number, struct bytes 
         append_field(&operation, OPERATION_PUT, bytes_span(&put));
         append_field(out, TXN_SUCCESS, bytes_span(&operation));
     }
-    bytes_done(&put);
-    bytes_done(&operation);
 }
 
 static void etcd_read(const struct workload *self, uint64_t number, struct bytes *out)

@@ -52,11 +52,9 @@ void fleet_accident(void)
 
 void fleet_remove_gone(void)
 {
-    struct arena arena;
     struct host known;
-    arena_init(&arena, FLEET_ARENA);
+    SCOPED_ARENA(arena, FLEET_ARENA);
     EACH_HOST (host)
         if (host->gone && host_read(view_reader(reference_view()), host->name, &arena, &known))
             (void)world_insist((struct question){.method = "DELETE", .path = removal_path(host)});
-    arena_done(&arena);
 }

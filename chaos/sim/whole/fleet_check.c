@@ -45,9 +45,8 @@ static bool was_taken_back(const struct plan *plan)
 static bool is_taken_back(const char *version)
 {
     bool shipped = false, holds = false;
-    struct arena arena;
     struct plan plan;
-    arena_init(&arena, FLEET_ARENA);
+    SCOPED_ARENA(arena, FLEET_ARENA);
     for (uint64_t number = 1; number <= fleet.shipped && !holds; number++) {
         if (fleet_plan(reference_view(), number, &arena, &plan) &&
             version_same(plan.artifact.version, version)) {
@@ -56,7 +55,6 @@ static bool is_taken_back(const char *version)
         }
         arena_clear(&arena);
     }
-    arena_done(&arena);
     return shipped && !holds;
 }
 
@@ -87,9 +85,8 @@ static bool is_offered(struct view *view, const struct sim_host *host, const cha
 {
     const bool compares = plan_rounds_wait(view);
     bool is = false;
-    struct arena arena;
     struct plan plan;
-    arena_init(&arena, FLEET_ARENA);
+    SCOPED_ARENA(arena, FLEET_ARENA);
     for (uint64_t number = fleet.shipped; number > 0 && !is; number--) {
         is = fleet_plan(view, number, &arena, &plan) &&
              ((version_same(plan.artifact.version, version) && offers_to(&plan, host)) ||
@@ -98,7 +95,6 @@ static bool is_offered(struct view *view, const struct sim_host *host, const cha
               (compares && version_same(plan.artifact.previous_version, version) && was_taken_back(&plan)));
         arena_clear(&arena);
     }
-    arena_done(&arena);
     return is;
 }
 
@@ -130,10 +126,9 @@ static void check_turns(struct view *view, const struct sim_host *host)
 {
     const struct reader reader = view_reader(view);
     const char *plan_id, *other_id;
-    struct arena arena;
     struct plan plan;
     uint64_t room = 0, count = 0;
-    arena_init(&arena, FLEET_ARENA);
+    SCOPED_ARENA(arena, FLEET_ARENA);
     if (takes_turn(reader, host, &arena, &plan_id) && plan_read(reader, plan_id, &arena, &plan) &&
         plan.phase == PLAN_ACTIVE) {
         for (uint64_t i = 0; i <= plan.current; i++)
@@ -145,7 +140,6 @@ static void check_turns(struct view *view, const struct sim_host *host)
             world_fail("fleet", "%" PRIu64 " hosts change at the same time by plan %s, which lets %" PRIu64,
                        count, plan_id, room);
     }
-    arena_done(&arena);
 }
 
 static uint64_t latest(const struct plan *plan)
@@ -160,10 +154,9 @@ static uint64_t latest(const struct plan *plan)
 static void check_hand(struct view *view, const struct sim_host *host)
 {
     const struct reader reader = view_reader(view);
-    struct arena arena;
     struct host known;
     struct plan plan;
-    arena_init(&arena, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(arena, PLAN_LINEUP_BYTES);
     const char *host_id = host->name;
     const struct host_artifact *row = host_read(reader, host_id, &arena, &known)
                                           ? host_artifact(&known, fleet_program_names[PROGRAM_WEB])
@@ -178,7 +171,6 @@ static void check_hand(struct view *view, const struct sim_host *host)
             world_fail("fleet", "host %s was changed by hand, and is changed again though no plan was since",
                        host_id);
     }
-    arena_done(&arena);
 }
 
 void fleet_check_offer(const struct sim_host *host, uint64_t index)
@@ -387,9 +379,8 @@ static bool reached_nobody(const struct plan *plan)
 static bool has_way_back(const struct sim_program *program)
 {
     bool has = false;
-    struct arena arena;
     struct plan plan;
-    arena_init(&arena, FLEET_ARENA);
+    SCOPED_ARENA(arena, FLEET_ARENA);
     for (uint64_t number = 1; number <= fleet.shipped && !has; number++) {
         const char *back = NULL;
         if (fleet_plan(reference_view(), number, &arena, &plan) &&
@@ -400,7 +391,6 @@ static bool has_way_back(const struct sim_program *program)
         has = back != NULL && !is_taken_back(back) && (program->gave_up >> fleet_number(back) % 64 & 1) == 0;
         arena_clear(&arena);
     }
-    arena_done(&arena);
     return has;
 }
 
@@ -481,15 +471,13 @@ static bool has_host_to_hear(const struct monitor_task *task, struct arena *aren
 /* @return NULL: the fleet is at rest */
 static const char *find_busy(void)
 {
-    struct arena arena;
-    arena_init(&arena, 4 * FLEET_ARENA);
+    SCOPED_ARENA(arena, 4 * FLEET_ARENA);
     struct monitor_task *tasks = arena_new(&arena, MONITOR_TASKS_MAX * sizeof *tasks);
     const char *busy = world_leader() == NULL || plan_rounds_wait(reference_view()) ? "the cluster" : NULL;
     for (uint32_t i = view_monitor_tasks(reference_view(), "", &arena, tasks); i-- > 0;)
         busy = !tasks[i].over && !tasks[i].passed && has_host_to_hear(&tasks[i], &arena) ? "a monitor" : busy;
     EACH_HOST (host)
         busy = busy == NULL && !host->gone && has_work(host, &arena) ? host->name : busy;
-    arena_done(&arena);
     return busy;
 }
 
@@ -515,11 +503,10 @@ static void await_rest(void)
 
 void fleet_check_at_rest(void)
 {
-    struct arena arena;
     await_rest();
     mutant_plant(NULL); /* the judge makes no planted mistakes */
     struct view *view = reference_view();
-    arena_init(&arena, 2 * PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(arena, 2 * PLAN_LINEUP_BYTES);
     struct fleet_look look = {.reader = view_reader(view), .arena = &arena};
     for (uint32_t i = 0; i < fleet.count; i++)
         check_stray(&fleet.hosts[i]);
@@ -529,6 +516,5 @@ void fleet_check_at_rest(void)
         check_gates(i, &arena);
         arena_clear(&arena);
     }
-    arena_done(&arena);
     mutant_plant(mutant_find(world.options.mutant));
 }

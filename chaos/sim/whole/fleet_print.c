@@ -88,8 +88,7 @@ void fleet_print(void)
     if (fleet.count == 0)
         return;
     struct view *view = reference_view();
-    struct arena arena;
-    arena_init(&arena, 2 * PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(arena, 2 * PLAN_LINEUP_BYTES);
     for (uint32_t i = 0; i < SIM_PROGRAMS; i++) {
         const char *plan_ids[PLAN_STARTED_MAX];
         const uint32_t count =
@@ -105,5 +104,4 @@ void fleet_print(void)
     fprintf(stderr, "hosts:\n");
     for (uint32_t i = 0; i < fleet.count; i++)
         print_host(&fleet.hosts[i], view_reader(view), &arena);
-    arena_done(&arena);
 }

@@ -103,11 +103,10 @@ static void check_older_restart(struct reader reader, struct arena *arena)
 
 void invariants_check(struct view *view)
 {
-    struct arena arena;
+    SCOPED_ARENA(arena, PLAN_LINEUP_BYTES);
     struct plan plan;
     struct census census = {.reader = view_reader(view), .arena = &arena};
     const char *plan_ids[PLAN_STARTED_MAX];
-    arena_init(&arena, PLAN_LINEUP_BYTES);
     const uint32_t count = plan_started(census.reader, "web", &arena, PLAN_STARTED_MAX, plan_ids);
     for (uint32_t i = 0; i < count; i++)
         if (plan_read_alone(census.reader, plan_ids[i], &arena, &plan))
@@ -117,5 +116,4 @@ void invariants_check(struct view *view)
     reader_scan(census.reader, &starts, false, check_start_plan, &census);
     (void)view_host_ids(view, "", HOLDERS_MAX, check_lease, &census);
     check_older_restart(census.reader, &arena);
-    arena_done(&arena);
 }

@@ -68,8 +68,7 @@ WRAP(agenda_begin_pass, bool, struct agenda *self, uint64_t now_ms)
 static void read_settings(struct process *self)
 {
     struct error error = {0};
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     bytes_printf(&text, "name: %s\ndata_dir: %s\napi:\n  listen: %s\nwire:\n  listen: 127.0.0.1:%u\n%s%s",
                  self->name, self->data_dir, self->url + strlen("http://"), 7201 + self->number,
                  world.settings != NULL ? world.settings : "", self->settings);
@@ -80,7 +79,6 @@ static void read_settings(struct process *self)
         bytes_printf(&text, "  - %s\n", world.processes[i].url);
     CHECK(config_parse(self->name, (const char *)text.data, text.length, &self->config, &error) == ERROR_OK,
           "%s", error.message);
-    bytes_done(&text);
 }
 
 void process_start(struct process *self)
@@ -149,16 +147,13 @@ void process_crash(struct process *self)
 static enum error_code force_quorum(struct service *service, void *context, struct error *error)
 {
     const struct process *node = context;
-    struct bytes record;
-    bytes_init(&record, 0);
+    SCOPED_BYTES(record, 0);
     sim_command("quorum.force", "force-quorum/2", "olga", clock_utc_ms(),
                 text_of("{\"node_id\": %" PRIu64
                         ", \"generation\": 2, \"term\": 1, \"lost\": \"the others\", \"reason\": \"r\"}",
                         node->node_id),
                 &record);
-    const enum error_code code = consensus_force_quorum(service->consensus, bytes_span(&record), error);
-    bytes_done(&record);
-    return code;
+    return consensus_force_quorum(service->consensus, bytes_span(&record), error);
 }
 
 void process_force_quorum(struct process *self)

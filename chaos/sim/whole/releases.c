@@ -31,12 +31,9 @@ void start_release(uint32_t version)
 
 bool has_ended(uint64_t number)
 {
-    struct arena arena;
     struct plan plan;
-    arena_init(&arena, FLEET_ARENA);
-    const bool has = fleet_plan(reference_view(), number, &arena, &plan) && plan_phase_terminal(plan.phase);
-    arena_done(&arena);
-    return has;
+    SCOPED_ARENA(arena, FLEET_ARENA);
+    return fleet_plan(reference_view(), number, &arena, &plan) && plan_phase_terminal(plan.phase);
 }
 
 static const char *get_outcome(uint64_t number)

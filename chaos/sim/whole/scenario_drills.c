@@ -34,15 +34,13 @@ static struct injection *note_injection(const struct process *process)
     struct injection *self = &injections[process->number];
     const uint64_t earlier_seq = self->round_seq;
     struct drill drill;
-    struct arena arena;
-    arena_init(&arena, DRILL_ARENA_BYTES);
+    SCOPED_ARENA(arena, DRILL_ARENA_BYTES);
     REQUIRE(drill_read(reader, drill_summary_read(reader).newest_id, &arena, &drill), "drill",
             "a fault without a drill");
     self->round_seq = drill.rounds[drill.round].began_seq;
     REQUIRE(self->round_seq > earlier_seq &&
                 drill_find_target(&drill.rounds[drill.round], process->name) != NULL,
             "drill-replay", "%s injects a fault again", process->name);
-    arena_done(&arena);
     world.report.faults++;
 
     return self;

@@ -91,18 +91,16 @@ static void compare_with_node(const struct sim_host *host)
     struct evaluator *evaluator = evaluator_new(NULL);
     struct flag_snapshot *all = NULL;
     struct error error = {0};
-    struct bytes text;
     REQUIRE(evaluator_take(evaluator, reference_view(), PRODUCTION, &all, &error) == ERROR_OK, "staging",
             "%s", error.message);
     struct flag_snapshot *own =
         host_flags_compile(reference_view(), all, PRODUCTION, host->name, FLEET_STAGED);
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     (void)ofrep_answer(all, &(struct ofrep_question){.key = FLEET_STAGED, .metadata = "", .own = own}, &text);
     bytes_append(&text, "", 1);
     REQUIRE(strstr((const char *)text.data, text_of("\"value\":%" PRId64 ",", host->value)) != NULL,
             "staging", "%s has %" PRId64 ", and a node says %s", host->name, host->value,
             (const char *)text.data);
-    bytes_done(&text);
     flag_snapshot_release(own);
     flag_snapshot_release(all);
     evaluator_free(evaluator);

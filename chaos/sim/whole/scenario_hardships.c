@@ -101,7 +101,6 @@ void play_ended_canary(void)
 void play_ended_hosts(void)
 {
     const uint32_t living = FLEET_HOSTS_MAX / 3;
-    struct arena arena;
     struct plan plan;
     world_form(world.options.nodes != 0 ? world.options.nodes : 3);
     fleet_open(FLEET_HOSTS_MAX);
@@ -117,10 +116,9 @@ void play_ended_hosts(void)
         REQUIRE(world.now_ms < end_ms, "release", "1.1 doesn't reach the living hosts");
     }
     expect_everywhere(1);
-    arena_init(&arena, FLEET_ARENA);
+    SCOPED_ARENA(arena, FLEET_ARENA);
     const bool counts_all =
         fleet_plan(reference_view(), 1, &arena, &plan) && guard_count_live(&plan) == fleet.count;
-    arena_done(&arena);
     REQUIRE(counts_all, "release", "hosts that have returned don't count as alive");
 }
 

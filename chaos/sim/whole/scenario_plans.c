@@ -12,16 +12,14 @@
 /* The newest version before this plan that arrived everywhere; 0: what was there before all plans. */
 static uint32_t find_good_version(uint64_t number)
 {
-    struct arena arena;
     struct plan plan;
     uint32_t good = 0;
-    arena_init(&arena, FLEET_ARENA);
+    SCOPED_ARENA(arena, FLEET_ARENA);
     while (--number > 0 && good == 0) {
         if (fleet_plan(reference_view(), number, &arena, &plan) && plan.phase == PLAN_COMPLETED)
             good = fleet_number(plan.artifact.version);
         arena_clear(&arena);
     }
-    arena_done(&arena);
     return good;
 }
 

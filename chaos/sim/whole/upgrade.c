@@ -29,13 +29,11 @@ static void ignore_fate(void *context, const struct result *result, const struct
 static void propose_receipt(struct process *leader, const char *name, const char *json)
 {
     struct error error = {0};
-    struct bytes command;
-    bytes_init(&command, 0);
+    SCOPED_BYTES(command, 0);
     sim_command(name, "", "olga", clock_utc_ms(), json, &command);
     if (consensus_propose(leader->node->service.consensus, command.data, command.length, ignore_fate, NULL,
                           &error) == ERROR_OK)
         fake_loop_touch(&leader->node->loop);
-    bytes_done(&command);
 }
 
 /* Simulated nodes make no backups and no rehearsals, so only the receipts of both enter the log. */

@@ -27,16 +27,13 @@ static bool is_left_down(const struct older_restart *restart, const struct host 
 static bool is_out(struct reader reader, const struct older_restart *restart, const char *host_id,
                    bool has_turn)
 {
-    struct arena one;
     struct host host;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const struct host_artifact *row =
         host_read(reader, host_id, &one, &host) ? host_artifact(&host, restart->request.artifact) : NULL;
-    const bool is = row != NULL && standing_of(&host, row) < STANDING_SILENT &&
-                    row->offered_ms <= restart->updated_ms &&
-                    (has_turn ? may_be_restarting(restart, &host, row) : is_left_down(restart, &host, row));
-    arena_done(&one);
-    return is;
+    return row != NULL && standing_of(&host, row) < STANDING_SILENT &&
+           row->offered_ms <= restart->updated_ms &&
+           (has_turn ? may_be_restarting(restart, &host, row) : is_left_down(restart, &host, row));
 }
 
 static struct budget_restart count_out(struct reader reader, const struct older_restart *restart,

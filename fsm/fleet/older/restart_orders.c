@@ -53,10 +53,8 @@ static bool stop_restored_change(void *batch, struct span key, struct span value
 {
     struct older_restart self = {0};
     struct error damaged = {0}; /* reported when the record is next read */
-    struct arena arena;
-    struct bytes packed;
-    arena_init(&arena, APPLY_PART_BYTES);
-    bytes_init(&packed, 0);
+    SCOPED_ARENA(arena, APPLY_PART_BYTES);
+    SCOPED_BYTES(packed, 0);
     if (schema_unpack(&older_schema, value, &arena, &self, &damaged) == ERROR_OK &&
         self.phase == RESTART_RUNNING && self.request.revision != NULL && !self.request.is_undo) {
         const struct store_key due = older_due_key(older_scoped_name(&self, &arena));
@@ -66,8 +64,6 @@ static bool stop_restored_change(void *batch, struct span key, struct span value
         kv_batch_put(batch, key, bytes_span(&packed));
         kv_batch_delete(batch, store_key_span(&due));
     }
-    bytes_done(&packed);
-    arena_done(&arena);
     return true;
 }
 

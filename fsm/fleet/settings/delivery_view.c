@@ -138,9 +138,8 @@ bool settings_deliver(struct view *view, const struct host *host, const char *ar
 
 void settings_recall(struct reader reader, struct host_report *report, struct arena *arena)
 {
-    struct arena own;
     struct host host;
-    arena_init(&own, SETTINGS_ARENA_BYTES);
+    SCOPED_ARENA(own, SETTINGS_ARENA_BYTES);
     const bool is_known = host_read(reader, report->host_id, &own, &host);
     for (struct host_told *told = report->artifacts;
          is_known && told < report->artifacts + report->artifact_count; told++) {
@@ -150,5 +149,4 @@ void settings_recall(struct reader reader, struct host_report *report, struct ar
         told->revision = row->told.revision != NULL ? arena_printf(arena, "%s", row->told.revision) : NULL;
         told->is_behind = row->told.is_behind;
     }
-    arena_done(&own);
 }

@@ -54,13 +54,11 @@ static bool visit_host(void *context, struct span key, struct span value)
 {
     struct holder_search *self = context;
     struct host host;
-    struct arena one;
     (void)key;
-    arena_init(&one, SETTINGS_ARENA_BYTES);
+    SCOPED_ARENA(one, SETTINGS_ARENA_BYTES);
     const bool is_read = view_unpack(self->view, &host_schema, value, &one, &host);
     if (is_read)
         look_at_host(self, &host, &one);
-    arena_done(&one);
     return is_read && self->holder == NULL;
 }
 

@@ -384,8 +384,7 @@ static bool repeats_pending(const struct change *self, const struct revision *ne
 /* Two secrets are the same only if they have the same ciphertext. @return 0 below level 8 */
 static uint64_t digest_values(const struct apply *apply, const struct revision *revision)
 {
-    struct bytes packed;
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     for (const struct setting *one = revision->values; one < revision->values + revision->count; one++)
         schema_pack(&setting_schema, one, &packed);
     uint8_t sum[DIGEST_BYTES];
@@ -393,7 +392,6 @@ static uint64_t digest_values(const struct apply *apply, const struct revision *
     hash_once(packed.data, packed.length, sum);
     for (size_t i = 0; i < 6; i++) /* a stored number has 53 bits */
         digest = digest << 8 | sum[i];
-    bytes_done(&packed);
     return apply->level >= LEVEL_8 ? digest : 0;
 }
 

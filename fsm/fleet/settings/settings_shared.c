@@ -127,9 +127,8 @@ static bool judge_scope(void *context, struct span key, struct span value)
 {
     struct search *self = context;
     struct settings_scope scope;
-    struct arena one;
     (void)key;
-    arena_init(&one, SETTINGS_ARENA_BYTES);
+    SCOPED_ARENA(one, SETTINGS_ARENA_BYTES);
     if (reader_unpack(self->reader, &settings_scope_schema, value, &one, &scope) &&
         (scope.has_values || scope.pending != NULL) &&
         environment_of_labels(self->all, scope.labels, scope.label_count) == self->environment) {
@@ -140,7 +139,6 @@ static bool judge_scope(void *context, struct span key, struct span value)
         self->has_scope |= is_meant;
         self->is_behind = is_meant && is_behind(self, &scope, &one);
     }
-    arena_done(&one);
     return !self->is_behind;
 }
 

@@ -85,10 +85,9 @@ static bool survey_host(void *context, struct span key, struct span value)
     const struct restart_request everyone = {.artifact = self->scope->artifact,
                                              .labels = self->scope->labels,
                                              .label_count = self->scope->label_count};
-    struct arena one;
     struct host host;
     (void)key;
-    arena_init(&one, SETTINGS_ARENA_BYTES);
+    SCOPED_ARENA(one, SETTINGS_ARENA_BYTES);
     const bool is_read = view_unpack(self->view, &host_schema, value, &one, &host);
     if (is_read && restart_concerns(view_reader(self->view), &everyone, &host) &&
         !environment_withholds(view_reader(self->view), everyone.labels, everyone.label_count, host.labels,
@@ -100,7 +99,6 @@ static bool survey_host(void *context, struct span key, struct span value)
         if (host.silent_ms == 0 && !host.is_overdue)
             name_obstacles(self, &host, row->told.revision, &one);
     }
-    arena_done(&one);
     return is_read;
 }
 
@@ -125,13 +123,11 @@ static bool list_scope(void *context, struct span key, struct span value)
 {
     const struct listing *self = context;
     struct settings_scope scope;
-    struct arena one;
     (void)key;
-    arena_init(&one, SETTINGS_ARENA_BYTES);
+    SCOPED_ARENA(one, SETTINGS_ARENA_BYTES);
     const bool is_read = view_unpack(self->view, &settings_scope_schema, value, &one, &scope);
     if (is_read)
         json_array_append_new(self->scopes, scope_json(self->view, &scope, &one));
-    arena_done(&one);
     return is_read;
 }
 
@@ -143,9 +139,8 @@ static int compare_keys(const void *a, const void *b)
 static bool add_one_scope(const struct listing *self, const char *artifact, const char *text)
 {
     struct field_pair *labels = NULL;
-    struct arena arena;
     size_t count = 0;
-    arena_init(&arena, SETTINGS_ARENA_BYTES);
+    SCOPED_ARENA(arena, SETTINGS_ARENA_BYTES);
     const bool is_valid =
         strcmp(text, SETTINGS_ALL_HOSTS) == 0 || plan_labels_split(text, &arena, &labels, &count);
     if (is_valid && count > 0)
@@ -157,7 +152,6 @@ static bool add_one_scope(const struct listing *self, const char *artifact, cons
         json_object_set_new(json, "hosts", hosts_json(self->view, &scope));
         json_array_append_new(self->scopes, json);
     }
-    arena_done(&arena);
     return is_valid;
 }
 

@@ -109,15 +109,13 @@ bool older_describe(struct reader reader, const char *name, struct arena *arena,
         self.turn_count, arena_new(arena, (self.turn_count + 1) * sizeof *out->current.named),
         self.turn_count};
     for (size_t i = 0; i < self.turn_count; i++) {
-        struct arena one;
-        arena_init(&one, APPLY_PART_BYTES);
+        SCOPED_ARENA(one, APPLY_PART_BYTES);
         const struct host_artifact *row =
             host_read_artifact(reader, self.turns[i], self.request.artifact, &one);
         const char *waits = row != NULL ? host_waits(row) : NULL;
         out->current.named[i] =
             (struct restart_named){self.turns[i], waits != NULL ? arena_printf(arena, "%s", waits) : NULL};
         out->is_at_work |= self.phase == RESTART_RUNNING && row != NULL && waits == NULL;
-        arena_done(&one);
     }
     return true;
 }

@@ -206,13 +206,11 @@ static bool try_host(void *context, struct span key, struct span value)
 {
     struct search *self = context;
     struct host host;
-    struct arena one;
     (void)key;
-    arena_init(&one, APPLY_PART_BYTES);
+    SCOPED_ARENA(one, APPLY_PART_BYTES);
     if (reader_unpack(self->reader, &host_schema, value, &one, &host) &&
         plan_flags_can_show(&self->plan, &host) && plan_flags_admits(&self->plan, &host))
         plan_flags_add_canary(&self->plan, &host);
-    arena_done(&one);
     return !has_canaries(&self->plan) && ++self->looks < LOOKS_MAX;
 }
 

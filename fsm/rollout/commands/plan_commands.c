@@ -335,11 +335,9 @@ static bool roll_back_others(struct apply *apply, const struct plan_recover *req
 
 static void append_other_answers(struct bytes *answer, const struct other_answers *others)
 {
-    struct bytes map;
-    bytes_init(&map, 0);
+    SCOPED_BYTES(map, 0);
     value_list(&map, "older_plans", others->count, bytes_span(&others->packed));
     bytes_append(answer, map.data + 1, map.length - 1); /* its one member, without the map's head */
-    bytes_done(&map);
 }
 
 static void recover_plan(struct apply *apply, const void *body)

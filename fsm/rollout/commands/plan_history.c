@@ -160,14 +160,12 @@ static const char *find_withdrawal_elsewhere(struct reader reader, const struct 
 {
     const struct environments all = environments_read(reader, plan->arena);
     const char *text = NULL;
-    struct arena arena;
     struct plan other;
-    arena_init(&arena, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(arena, PLAN_LINEUP_BYTES);
     if (plan_environment(&all, plan) == PRODUCTION &&
         plan_find_rollback_elsewhere(reader, plan, true, &arena, &other))
         text =
             arena_printf(plan->arena, "this file was rolled back on other hosts, in plan %s", other.plan_id);
-    arena_done(&arena);
     return text;
 }
 

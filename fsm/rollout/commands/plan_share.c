@@ -62,9 +62,8 @@ static bool visit_host(void *context, struct span key, struct span value)
 {
     struct counting *counting = context;
     struct host host;
-    struct arena one;
     (void)key;
-    arena_init(&one, HOST_ARENA_BYTES);
+    SCOPED_ARENA(one, HOST_ARENA_BYTES);
     const bool whole = reader_unpack(counting->reader, &host_schema, value, &one, &host);
     if (whole) {
         const struct candidate who = candidate_host(counting->plan, &host);
@@ -72,7 +71,6 @@ static bool visit_host(void *context, struct span key, struct span value)
         if (standing_of(&host, host_artifact(&host, counting->plan->artifact.name)) < STANDING_SILENT)
             add(counting->count, counting->plan, &who);
     }
-    arena_done(&one);
     return whole && --counting->left > 0;
 }
 

@@ -296,9 +296,7 @@ void retention_tick(struct apply *apply)
 
 uint64_t retention_next_deadline_ms(struct view *view)
 {
-    struct arena arena;
-    arena_init(&arena, NODE_ARENA_BYTES);
+    SCOPED_ARENA(arena, NODE_ARENA_BYTES);
     const uint64_t sweep_ms = retention_read(view_reader(view), &arena).sweep_ms;
-    arena_done(&arena);
     return sweep_ms;
 }

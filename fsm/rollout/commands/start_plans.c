@@ -118,16 +118,14 @@ static const char *find_one_per(struct apply *apply, const struct restart_reques
         plan_started(apply_reader(apply), request->artifact, apply->arena, PLAN_STARTED_MAX, plan_ids);
     bool is_dropped = false;
     for (uint32_t i = 0; i < count && label == NULL && !is_dropped; i++) {
-        struct arena one;
         struct plan plan;
-        arena_init(&one, PLAN_ARENA_BYTES);
+        SCOPED_ARENA(one, PLAN_ARENA_BYTES);
         if (plan_read_alone(apply_reader(apply), plan_ids[i], &one, &plan) &&
             budget_meets_labels(&plan, request->labels, request->label_count)) {
             label = plan.one_per != NULL ? arena_printf(apply->arena, "%s", plan.one_per) : NULL;
             is_dropped = plan.policy.drops_one_per && plan.phase == PLAN_COMPLETED &&
                          plan_covers_target(&plan, &scope);
         }
-        arena_done(&one);
     }
     return label;
 }

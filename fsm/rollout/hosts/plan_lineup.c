@@ -41,13 +41,9 @@ struct lineup {
 
 static struct span pack(const struct plan *plan, struct arena *arena)
 {
-    struct bytes packed;
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     schema_pack(&plan_schema, plan, &packed);
-    const struct span copy =
-        span_of(arena_text(arena, (const char *)packed.data, packed.length), packed.length);
-    bytes_done(&packed);
-    return copy;
+    return span_of(arena_text(arena, (const char *)packed.data, packed.length), packed.length);
 }
 
 /* What its gates depend on beside itself. */

@@ -40,14 +40,12 @@ static bool can_spare_host(struct apply *apply, const char *artifact)
     uint64_t hosts = 0;
     bool is_calm = true;
     for (uint32_t i = 0; i < count && is_calm; i++) {
-        struct arena one;
         struct plan plan;
-        arena_init(&one, PLAN_ARENA_BYTES);
+        SCOPED_ARENA(one, PLAN_ARENA_BYTES);
         is_calm = plan_read_alone(apply_reader(apply), plan_ids[i], &one, &plan) &&
                   plan_phase_terminal(plan.phase) && plan.one_per == NULL &&
                   budget_count_switching(&plan) + plan.budget.slots[SLOT_DOWN] == 0;
         hosts += is_calm ? plan_exposed(&plan) : 0;
-        arena_done(&one);
     }
     return is_calm && hosts > 1;
 }

@@ -21,8 +21,7 @@ static const char *evidence(struct apply *apply, const struct monitor_watch *wat
 {
     const struct monitor_settings *settings = &watch->settings;
     const size_t first = watch->window_count > EVIDENCE_CHECKS ? watch->window_count - EVIDENCE_CHECKS : 0;
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     bytes_append_text(&text, "{\"checks\":[");
     for (size_t i = first; i < watch->window_count; i++)
         bytes_printf(
@@ -35,9 +34,7 @@ static const char *evidence(struct apply *apply, const struct monitor_watch *wat
                  ",\"consecutive_failures\":%" PRIu64 "}}",
                  monitor_pattern(watch), settings->error_rate_bps, settings->window_checks,
                  settings->window_failures, settings->consecutive_failures);
-    const char *out = arena_text(apply->arena, (const char *)text.data, text.length);
-    bytes_done(&text);
-    return out;
+    return arena_text(apply->arena, (const char *)text.data, text.length);
 }
 
 static const char *worst_hosts(struct apply *apply, const struct monitor_check *sums)
@@ -143,11 +140,8 @@ static struct store_key unhealthy_key(const char *kill_switch)
 uint64_t monitor_unhealthy_ms(struct reader reader, const char *kill_switch)
 {
     const struct store_key key = unhealthy_key(kill_switch);
-    struct bytes value;
-    bytes_init(&value, 0);
-    const uint64_t at_ms = reader_get(reader, &key, &value) && value.length == 8 ? get_u64(value.data) : 0;
-    bytes_done(&value);
-    return at_ms;
+    SCOPED_BYTES(value, 0);
+    return reader_get(reader, &key, &value) && value.length == 8 ? get_u64(value.data) : 0;
 }
 
 /* Its switch stays on for a while, unless somebody insists. */

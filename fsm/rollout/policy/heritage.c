@@ -46,9 +46,8 @@ static bool gather_plans(struct heritage *self, struct reader reader, const char
 {
     const bool is_guarded = plan_is_guarded(self->plan);
     bool is_complete = false;
-    struct arena one;
     struct plan other;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     for (uint32_t i = 0; i < count && !is_complete; i++) {
         if (plan_read_alone(reader, plan_ids[i], &one, &other) &&
             (is_guarded || other.one_per != NULL || can_replace(&other, HERITAGE_ONE_PER)) &&
@@ -60,7 +59,6 @@ static bool gather_plans(struct heritage *self, struct reader reader, const char
         }
         arena_clear(&one);
     }
-    arena_done(&one);
     return !is_complete;
 }
 

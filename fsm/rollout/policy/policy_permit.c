@@ -272,16 +272,14 @@ static struct override describe_trial(struct apply *apply, const struct host *ho
                                       const struct host_artifact *row, const char *reason, bool *is_early)
 {
     struct override self = {.resource_type = "rollout_plan", .reason = reason};
-    struct arena arena;
     struct plan plan;
-    arena_init(&arena, 2 * PLAN_ARENA_BYTES);
+    SCOPED_ARENA(arena, 2 * PLAN_ARENA_BYTES);
     if (row->pin == NULL && read_trial(apply_reader(apply), host, row, &arena, &plan)) {
         self.policy = find_required(apply, &plan);
         self.what = arena_printf(apply->arena, "the trial on %s", host->host_id);
         self.resource = arena_printf(apply->arena, "%s", plan.plan_id);
         *is_early = plan.current == 0 || plan_phase_terminal(plan.phase);
     }
-    arena_done(&arena);
     return self;
 }
 
@@ -324,10 +322,9 @@ static uint64_t find_restart_pace(struct reader reader, const struct policy_rule
     const struct plan_guard_spec spec = {.max_parallel = most != NULL ? most->settings.guard.max_parallel : 0,
                                          .is_pace_capped = rules->minimums[POLICY_TENTH] != NULL};
     const char *plan_ids[PLAN_STARTED_MAX];
-    struct arena arena;
     struct plan plan;
     bool is_found = false;
-    arena_init(&arena, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(arena, PLAN_LINEUP_BYTES);
     const uint32_t count = plan_started(reader, request->artifact, &arena, PLAN_STARTED_MAX, plan_ids);
     for (uint32_t i = 0; i < count && !is_found; i++)
         is_found = plan_read_alone(reader, plan_ids[i], &arena, &plan) && !plan_is_withdrawn(&plan) &&
@@ -335,9 +332,7 @@ static uint64_t find_restart_pace(struct reader reader, const struct policy_rule
                    budget_meets_labels(&plan, request->labels, request->label_count);
     const bool lacks_groups =
         groups != NULL && !(is_found && version_same(plan.one_per, groups->settings.one_per));
-    const uint64_t pace = lacks_groups ? 1 : guard_pace(&spec, is_found ? guard_count_scope(&plan) : 0);
-    arena_done(&arena);
-    return pace;
+    return lacks_groups ? 1 : guard_pace(&spec, is_found ? guard_count_scope(&plan) : 0);
 }
 
 static struct override describe_restart(struct reader reader, const struct restart_request *request,

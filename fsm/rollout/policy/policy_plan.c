@@ -216,11 +216,10 @@ static const char *find_stranded_canary(struct reader reader, const struct polic
     const char *objection = NULL;
     bool has_canary = guard_count_reached(plan) > 0;
     for (const struct plan *other = siblings; other < siblings + count && !has_canary; other++) {
-        struct arena arena;
         struct host host;
         if (!has_left_hosts(policy, other) || other->guard.canary == NULL)
             continue;
-        arena_init(&arena, APPLY_PART_BYTES);
+        SCOPED_ARENA(arena, APPLY_PART_BYTES);
         if (host_read(reader, other->guard.canary, &arena, &host) && awaits_fix(policy, other, &host)) {
             const struct candidate who = candidate_host(plan, &host);
             has_canary = stage_may_have(plan, 0, &who) && guard_allows_canary(plan, &host);
@@ -231,7 +230,6 @@ static const char *find_stranded_canary(struct reader reader, const struct polic
                                          policy->name, host.host_id, other->artifact.version,
                                          plan->guard.spec.canary != NULL ? " as its canary" : "");
         }
-        arena_done(&arena);
     }
     return has_canary ? NULL : objection;
 }
@@ -309,9 +307,8 @@ static const char *compare_with_siblings(struct reader reader, const struct poli
                                          const struct plan *plan)
 {
     const char *objection = NULL;
-    struct arena arena;
     size_t count;
-    arena_init(&arena, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(arena, PLAN_LINEUP_BYTES);
     const struct plan *siblings = read_siblings(reader, plan, &arena, &count);
     for (const struct policy *one = rules->first; one != NULL && objection == NULL; one = one->next) {
         objection = find_unmet_after(one, plan, siblings, count, &arena);
@@ -320,7 +317,6 @@ static const char *compare_with_siblings(struct reader reader, const struct poli
         if (objection == NULL)
             objection = find_stranded_canary(reader, one, plan, siblings, count);
     }
-    arena_done(&arena);
     return objection;
 }
 

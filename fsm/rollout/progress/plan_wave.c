@@ -95,8 +95,7 @@ static uint32_t offer_stage(struct apply *apply, struct plan *plan, uint64_t sta
 {
     const uint32_t count_max = *budget;
     uint32_t offered = 0;
-    struct arena arena;
-    arena_init(&arena, count_max * (sizeof(char *) + 2 * NAME_BYTES_MAX) + 64);
+    SCOPED_ARENA(arena, count_max * (sizeof(char *) + 2 * NAME_BYTES_MAX) + 64);
     const char **node_ids = arena_new(&arena, count_max * sizeof *node_ids);
     const uint32_t count = next_nodes(apply, plan, stage, &arena, count_max, node_ids);
     for (; offered < count && *budget != 0 && plan_wave_has_room(plan, stage); offered++) {
@@ -107,7 +106,6 @@ static uint32_t offer_stage(struct apply *apply, struct plan *plan, uint64_t sta
         plan->revert.stage = stage;
         plan->revert.after = arena_printf(plan->arena, "%s", node_ids[offered - 1]);
     }
-    arena_done(&arena);
     return offered;
 }
 

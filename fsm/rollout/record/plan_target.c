@@ -13,12 +13,10 @@
 uint32_t plan_cohort_ppm(const char *plan_id, const char *node_id)
 {
     uint8_t digest[DIGEST_BYTES];
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     bytes_append(&text, plan_id, strlen(plan_id) + 1); /* its NUL parts the two */
     bytes_append_text(&text, node_id);
     hash_once(text.data, text.length, digest);
-    bytes_done(&text);
     return (uint32_t)(get_u64(digest) % PPM);
 }
 

@@ -68,12 +68,10 @@ void rollback_token(const struct plan *plan, const char *target, const char *res
                     char out[ROLLBACK_TOKEN_BYTES])
 {
     uint8_t digest[DIGEST_BYTES];
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     bytes_printf(&text, "preview\n%s\n%s\n%s\n%s\n%" PRIu64 "\n%" PRIu64, target, resource, strategy,
                  plan->plan_id, plan->created_ms, plan->revision);
     hash_once(text.data, text.length, digest);
-    bytes_done(&text);
     hex_encode(digest, (ROLLBACK_TOKEN_BYTES - 1) / 2, out);
 }
 

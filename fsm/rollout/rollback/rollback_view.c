@@ -217,9 +217,6 @@ enum error_code view_preview(struct view *self, const char *target_name, const c
     if (choice.strategy == NULL)
         return error_set(error, ERROR_INVALID, "strategy: %s has no strategy \"%.64s\"; its default is %s",
                          target_name, strategy_name, choice.target->strategies[0].name);
-    struct arena arena;
-    arena_init(&arena, VIEW_ARENA_BYTES);
-    const enum error_code code = previews[choice.target->object](self, &choice, &arena, out, error);
-    arena_done(&arena);
-    return code;
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
+    return previews[choice.target->object](self, &choice, &arena, out, error);
 }

@@ -24,13 +24,11 @@ static bool withdraws_more(struct apply *apply, const struct plan_recover *reque
 {
     bool does = false;
     for (size_t i = 0; i < request->with_plan_count && !does; i++) {
-        struct arena one;
         struct plan other;
-        arena_init(&one, PLAN_ARENA_BYTES);
+        SCOPED_ARENA(one, PLAN_ARENA_BYTES);
         does = name_valid(request->with_plans[i]) &&
                plan_read_alone(apply_reader(apply), request->with_plans[i], &one, &other) &&
                (!plan_is_withdrawn(&other) || other.ended_ms >= apply->time_ms);
-        arena_done(&one);
     }
     return does;
 }

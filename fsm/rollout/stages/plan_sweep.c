@@ -12,10 +12,9 @@ bool plan_sweep_nodes(struct apply *apply, struct plan *plan, uint64_t stage, ui
     const struct store_key first = plan_state_key(plan->plan_id, state, stage, ""),
                            limit = store_key_after(&first);
     const uint32_t count_max = *budget;
-    struct arena ids;
     if (*budget == 0)
         return false;
-    arena_init(&ids, *budget * (sizeof(char *) + 2 * NAME_BYTES_MAX) + 64);
+    SCOPED_ARENA(ids, *budget * (sizeof(char *) + 2 * NAME_BYTES_MAX) + 64);
     const char **node_ids = arena_new(&ids, count_max * sizeof *node_ids);
     const uint32_t count = plan_node_ids(apply, &first, &limit, first.length, &ids, count_max, node_ids);
     uint32_t done = 0;
@@ -34,7 +33,6 @@ bool plan_sweep_nodes(struct apply *apply, struct plan *plan, uint64_t stage, ui
         }
         apply_part_end(apply, &part);
     }
-    arena_done(&ids);
     return count < count_max && done == count;
 }
 

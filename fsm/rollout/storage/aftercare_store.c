@@ -58,12 +58,8 @@ static void note_latest(struct apply *apply, const struct plan *plan)
 bool aftercare_is_latest(struct reader reader, const struct plan *plan, const char *artifact)
 {
     const struct store_key key = latest_key(artifact);
-    struct bytes value;
-    bytes_init(&value, 0);
-    const bool is_latest =
-        reader_get(reader, &key, &value) && span_equal(bytes_span(&value), span_text(plan->plan_id));
-    bytes_done(&value);
-    return is_latest;
+    SCOPED_BYTES(value, 0);
+    return reader_get(reader, &key, &value) && span_equal(bytes_span(&value), span_text(plan->plan_id));
 }
 
 static bool take_first(void *context, struct span key, struct span value)

@@ -45,18 +45,16 @@ struct search {
 static bool compare_with_plan(void *context, struct span key, struct span value)
 {
     struct search *self = context;
-    struct arena one;
     struct plan_owner owner;
     struct plan older;
     (void)value;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     plan_time_key_read(key, self->head, &one, &owner.order, &owner.plan_id);
     if (plan_read_alone(self->reader, owner.plan_id, &one, &older) &&
         is_same_file(&older.artifact, self->file)) {
         const struct store_key record = make_key(&older.artifact);
         self->is_old = !reader_has(self->reader, &record);
     }
-    arena_done(&one);
     return !self->is_old && ++self->count < PLAN_SIBLINGS_MAX;
 }
 

@@ -115,12 +115,10 @@ static bool gather_ended(void *context, struct span key, struct span value)
 
 static void read_ended(struct apply *apply, size_t head, struct ended_plan *self)
 {
-    struct arena one;
-    struct bytes packed;
     struct plan plan;
     struct plan_owner owner;
-    arena_init(&one, PLAN_ARENA_BYTES);
-    bytes_init(&packed, 0);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
+    SCOPED_BYTES(packed, 0);
     plan_time_key_read(store_key_span(&self->key), head, &one, &owner.order, &owner.plan_id);
     if (plan_read_alone(apply_reader(apply), owner.plan_id, &one, &plan)) {
         const char *previous = plan.artifact.previous_version;
@@ -137,8 +135,6 @@ static void read_ended(struct apply *apply, size_t head, struct ended_plan *self
         }
     }
     self->targets = span_hash(bytes_span(&packed));
-    bytes_done(&packed);
-    arena_done(&one);
 }
 
 static void compare_with_newer(const struct ended *all, struct ended_plan *plan)
@@ -295,11 +291,10 @@ struct file_search {
 static bool take_if_for_host(void *context, struct span key, struct span value)
 {
     struct file_search *self = context;
-    struct arena one;
     struct plan plan;
     struct plan_owner owner;
     bool may_have = false;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     plan_time_key_read(key, self->last.head, &one, &owner.order, &owner.plan_id);
     const bool found = plan_read_alone(self->reader, owner.plan_id, &one, &plan);
     for (size_t i = 0; found && i < plan.stage_count && !may_have; i++)
@@ -307,7 +302,6 @@ static bool take_if_for_host(void *context, struct span key, struct span value)
     struct plan_node node;
     if (found && !may_have && self->takes_former)
         may_have = plan_node_read(self->reader, &plan, self->who->node_id, &one, &node);
-    arena_done(&one);
     return !may_have || take_last(&self->last, key, value);
 }
 
@@ -446,18 +440,16 @@ struct doubts {
 static bool doubt(void *context, struct span key, struct span value)
 {
     struct doubts *doubts = context;
-    struct arena one;
     struct plan other;
     uint64_t order;
     const char *plan_id;
     (void)value;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     plan_time_key_read(key, doubts->head, &one, &order, &plan_id);
     const struct store_key other_key = plan_key(plan_id);
     doubts->found = strcmp(plan_id, doubts->plan->plan_id) != 0 &&
                     reader_get_record(doubts->reader, &other_key, &plan_schema, &one, &other) &&
                     plan_doubted_by(doubts->plan, &other);
-    arena_done(&one);
     return !doubts->found;
 }
 

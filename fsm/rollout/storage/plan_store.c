@@ -356,12 +356,10 @@ bool plan_node_state(struct apply *apply, const char *plan_id, const char *node_
 {
     const struct store_key key = plan_node_key(plan_id, node_id);
     struct plan_node node;
-    struct arena one;
-    arena_init(&one, NODE_ARENA_BYTES);
+    SCOPED_ARENA(one, NODE_ARENA_BYTES);
     const bool there = store_get_record(apply->store, &key, &plan_node_schema, &one, &node);
     if (there)
         *out = node.state;
-    arena_done(&one);
     return there;
 }
 

@@ -147,13 +147,10 @@ bool roster_host_has_left(const struct roster *self, const struct roster_line *l
         return true;
     const struct store_key key = plan_node_key(line->plan_id, host_id);
     struct plan_node node;
-    struct arena one;
-    arena_init(&one, NODE_ARENA_BYTES);
-    const bool has_left = !reader_get_record(self->reader, &key, &plan_node_schema, &one, &node) ||
-                          (node.state == (line->is_withdrawn && node.ran ? NODE_REVERTED : NODE_SUPERSEDED) &&
-                           !node.exposed && node.failed_ms == 0 && node.budget.slot == SLOT_NONE);
-    arena_done(&one);
-    return has_left;
+    SCOPED_ARENA(one, NODE_ARENA_BYTES);
+    return !reader_get_record(self->reader, &key, &plan_node_schema, &one, &node) ||
+           (node.state == (line->is_withdrawn && node.ran ? NODE_REVERTED : NODE_SUPERSEDED) &&
+            !node.exposed && node.failed_ms == 0 && node.budget.slot == SLOT_NONE);
 }
 
 bool roster_read_latest(struct reader reader, const char *artifact, const char *version, struct arena *arena,
@@ -176,12 +173,10 @@ bool roster_read_latest(struct reader reader, const char *artifact, const char *
 static uint64_t hash_scope(const struct plan *plan)
 {
     uint8_t digest[DIGEST_BYTES];
-    struct bytes packed;
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     for (size_t i = 0; i < plan->stage_count; i++)
         schema_pack(&plan_target_schema, &plan->stages[i].spec.target, &packed);
     hash_once(packed.data, packed.length, digest);
-    bytes_done(&packed);
     return get_u64(digest);
 }
 
@@ -236,9 +231,8 @@ static void renew_lines(struct apply *apply, const struct plan_artifact *changed
 {
     const char *latest = plan_of_version(apply_reader(apply), changed->name, changed->version, apply->arena);
     const struct roster before = *self;
-    struct arena one;
     struct plan plan;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     list_started(self, apply_reader(apply), changed->name, apply->arena);
     for (struct roster_line *line = self->lines; line < self->lines + self->line_count; line++) {
         const size_t at = find_line(&before, line->plan_id);
@@ -250,21 +244,17 @@ static void renew_lines(struct apply *apply, const struct plan_artifact *changed
             line->names_file = latest != NULL && strcmp(line->plan_id, latest) == 0;
         arena_clear(&one);
     }
-    arena_done(&one);
 }
 
 /* @return whether the line has changed */
 static bool change_line(struct apply *apply, const struct plan *plan, struct roster_line *line)
 {
-    struct bytes both;
-    bytes_init(&both, 0);
+    SCOPED_BYTES(both, 0);
     schema_pack(&line_schema, line, &both);
     const size_t half = both.length;
     update_line(apply, plan, line);
     schema_pack(&line_schema, line, &both);
-    const bool differs = !span_equal(span_of(both.data, half), span_of(both.data + half, both.length - half));
-    bytes_done(&both);
-    return differs;
+    return !span_equal(span_of(both.data, half), span_of(both.data + half, both.length - half));
 }
 
 void roster_file(struct apply *apply, const struct plan *plan)

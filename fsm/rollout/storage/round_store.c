@@ -136,21 +136,17 @@ bool round_agenda_has_lists(const struct round_agenda *agenda)
 bool plan_round_waits(struct reader reader, const char *artifact)
 {
     const struct store_key key = round_key(artifact);
-    struct arena arena;
     if (reader_has(reader, &key))
         return true;
-    arena_init(&arena, 4 * NAME_BYTES_MAX);
+    SCOPED_ARENA(arena, 4 * NAME_BYTES_MAX);
     const struct round_agenda agenda = round_agenda_read(reader, &arena);
-    arena_done(&arena);
     return round_agenda_has_lists(&agenda);
 }
 
 bool plan_rounds_wait(struct view *view)
 {
-    struct arena arena;
-    arena_init(&arena, 4 * NAME_BYTES_MAX);
+    SCOPED_ARENA(arena, 4 * NAME_BYTES_MAX);
     const struct round_agenda agenda = round_agenda_read(view_reader(view), &arena);
-    arena_done(&arena);
     return agenda.artifacts > 0 || round_agenda_has_lists(&agenda);
 }
 

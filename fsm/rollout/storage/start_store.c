@@ -135,9 +135,8 @@ static bool name_host(void *context, struct span key, struct span value)
 {
     struct naming *self = context;
     struct plan_node node;
-    struct arena one;
     (void)value;
-    arena_init(&one, NODE_ARENA_BYTES);
+    SCOPED_ARENA(one, NODE_ARENA_BYTES);
     const char *host_id = arena_text(&one, (const char *)key.data + self->head, key.bytes - self->head);
     struct restart_hosts *list =
         plan_node_read(self->reader, self->plan, host_id, &one, &node) ? choose_list(self, &node) : NULL;
@@ -147,7 +146,6 @@ static bool name_host(void *context, struct span key, struct span value)
                                      : arena_text(self->arena, node.detail,
                                                   utf8_fit(node.detail, HOST_RESTART_DETAIL_BYTES_MAX)),
                  self->arena);
-    arena_done(&one);
     return ++self->seen < SEARCH_HOSTS_MAX;
 }
 

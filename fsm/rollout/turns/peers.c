@@ -94,10 +94,9 @@ enum visit { VISIT_CONTINUES, VISIT_ENDS, VISIT_FOREIGN };
 
 static enum visit visit_host(struct sample *self, const char *host_id)
 {
-    struct arena one;
     struct host host;
     enum visit result = VISIT_CONTINUES;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     if (host_read(self->peers->reader, host_id, &one, &host)) {
         const struct host_artifact *row = host_artifact(&host, peers_artifact(self->peers));
         if (environment_of_labels(&self->environments, host.labels, host.label_count) != self->environment) {
@@ -107,7 +106,6 @@ static enum visit visit_host(struct sample *self, const char *host_id)
             result = self->visit(self->context, &host, row) ? VISIT_CONTINUES : VISIT_ENDS;
         }
     }
-    arena_done(&one);
     return result;
 }
 
@@ -178,13 +176,11 @@ static void visit_scope(struct sample *self, const struct plan *scope)
 void peers_visit(const struct peers *self, peer_fn *visit, void *context)
 {
     struct sample sample = {.peers = self, .visit = visit, .context = context};
-    struct arena arena;
-    arena_init(&arena, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(arena, PLAN_ARENA_BYTES);
     find_environment(&sample, &arena);
     visit_scope(&sample, self->plan);
     if (!sample.has_found && find_predecessor(self->plan) != NULL && plan_orders_starts(self->plan))
         visit_scope(&sample, find_predecessor(self->plan));
-    arena_done(&arena);
 }
 
 static bool count_serving(void *context, const struct host *host, const struct host_artifact *row)

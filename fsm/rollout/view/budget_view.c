@@ -74,9 +74,8 @@ static const char *find_down_host(struct reader reader, const struct plan *plan,
     for (enum slot slot = SLOT_DOWN; slot <= SLOT_LOST && found == NULL; slot++)
         found = slot_find_hosts(reader, plan, slot, arena).ids[0];
     for (uint32_t i = 0; i < count && found == NULL; i++) {
-        struct arena one;
         struct plan other;
-        arena_init(&one, PLAN_ARENA_BYTES);
+        SCOPED_ARENA(one, PLAN_ARENA_BYTES);
         if (plan_read_alone(reader, plan_ids[i], &one, &other)) {
             const bool is_same_undo = other.budget.undo != 0 && other.budget.undo == plan->budget.undo;
             if (is_same_undo || plans_overlap(plan, &other))
@@ -85,7 +84,6 @@ static const char *find_down_host(struct reader reader, const struct plan *plan,
                             is_same_undo && other.budget.slots[SLOT_LOST] > 0 ? SLOT_LOST : SLOT_DOWN, arena)
                             .ids[0];
         }
-        arena_done(&one);
     }
     if (found != NULL)
         return found;

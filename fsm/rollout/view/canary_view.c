@@ -35,9 +35,8 @@ static bool visit_host(void *context, struct span key, struct span value)
 {
     struct canary_search *self = context;
     struct host host;
-    struct arena one;
     (void)key;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     if (reader_unpack(self->reader, &host_schema, value, &one, &host)) {
         const struct host_artifact *row = host_artifact(&host, self->plan->artifact.name);
         const enum fitness fitness = judge_fitness(self->plan, &host, row);
@@ -48,7 +47,6 @@ static bool visit_host(void *context, struct span key, struct span value)
             (void)text_print(self->host_id, sizeof self->host_id, "%s", host.host_id);
         }
     }
-    arena_done(&one);
     return ++self->looks < PLAN_KNOWN_MAX;
 }
 

@@ -251,8 +251,7 @@ static bool name_down_neighbour(void *context, const struct host *host, const st
 
 json_t *cautions_list(struct reader reader, const struct plan *plan, uint64_t hosts)
 {
-    struct arena arena;
-    arena_init(&arena, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(arena, PLAN_LINEUP_BYTES);
     struct undo lineup = {.reader = reader, .arena = &arena, .artifact = plan->artifact.name};
     undo_read_plans(&lineup);
     struct review self = {.reader = reader,
@@ -269,6 +268,5 @@ json_t *cautions_list(struct reader reader, const struct plan *plan, uint64_t ho
     if (!plan_stages_flags(plan))
         peers_visit(&(struct peers){.reader = reader, .host_id = "", .plan = plan}, name_down_neighbour,
                     &self);
-    arena_done(&arena);
     return self.cautions;
 }

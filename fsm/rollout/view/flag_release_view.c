@@ -65,9 +65,8 @@ static bool count_host(void *context, struct span key, struct span value)
 {
     struct census *self = context;
     struct host host;
-    struct arena one;
     (void)key;
-    arena_init(&one, APPLY_PART_BYTES);
+    SCOPED_ARENA(one, APPLY_PART_BYTES);
     if (view_unpack(self->view, &host_schema, value, &one, &host) &&
         (self->plan == NULL || plan_flags_has_environment(self->plan, &host))) {
         self->hosts++;
@@ -80,7 +79,6 @@ static bool count_host(void *context, struct span key, struct span value)
         if (self->plan != NULL && plan_flags_can_show(self->plan, &host))
             count_readers(self, &host);
     }
-    arena_done(&one);
     return true;
 }
 
@@ -99,13 +97,11 @@ static json_t *count_hosts(struct census *self)
 
 enum error_code view_flag_hosts(struct view *self, const char *key, struct json_t **out, struct error *error)
 {
-    struct arena arena;
+    SCOPED_ARENA(arena, APPLY_PART_BYTES);
     struct flag flag;
     struct census census = {.view = self, .arena = &arena, .flags = {&flag, 1}};
-    arena_init(&arena, APPLY_PART_BYTES);
     const bool exists = wide_name_valid(key) && flag_read(view_reader(self), key, &arena, &flag);
     json_t *message = exists ? count_hosts(&census) : NULL;
-    arena_done(&arena);
     if (!exists && view_result(self, NULL) == ERROR_OK)
         return error_set(error, ERROR_NOT_FOUND, "there is no flag \"%.128s\"", key);
     return view_answer(self,
@@ -227,7 +223,7 @@ enum error_code view_flag_release_trial(struct view *self, const struct flags_re
                                         const char *principal, struct plan_refusal *refusal,
                                         struct json_t **out, struct error *error)
 {
-    struct arena arena;
+    SCOPED_ARENA(arena, 4 * APPLY_PART_BYTES);
     struct flag_release release;
     struct apply apply = {.arena = &arena,
                           .index = view_index(self) + 1,
@@ -237,13 +233,11 @@ enum error_code view_flag_release_trial(struct view *self, const struct flags_re
                           .credential = "",
                           .request_id = "",
                           .body = refusal->body};
-    arena_init(&arena, 4 * APPLY_PART_BYTES);
     json_t *json = flag_release_prepare(&apply, view_reader(self), request, &release)
                        ? trial_json(&apply, self, request, &release)
                        : NULL;
     refusal->code = apply.code;
     refusal->body = apply.body;
-    arena_done(&arena);
     return view_answer(self, json, out, error);
 }
 

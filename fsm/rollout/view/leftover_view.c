@@ -27,14 +27,12 @@ bool plan_leaves_host(struct reader reader, const struct host *host, const char 
     const uint32_t count = plan_started(reader, artifact, arena, PLAN_STARTED_MAX, plan_ids);
     bool is_barring[PLAN_LABELS_MAX + 1] = {false}, is_covered = false;
     for (uint32_t i = 0; i < count && !is_covered; i++) {
-        struct arena one;
         struct plan plan;
-        arena_init(&one, PLAN_ARENA_BYTES);
+        SCOPED_ARENA(one, PLAN_ARENA_BYTES);
         if (plan_read_alone(reader, plan_ids[i], &one, &plan)) {
             is_covered = plan_has_host(&plan, host);
             is_barring[find_barring_label(&plan, host)] = true;
         }
-        arena_done(&one);
     }
     struct field_pair barring[PLAN_LABELS_MAX];
     size_t barring_count = 0;

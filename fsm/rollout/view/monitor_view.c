@@ -25,12 +25,11 @@ static void fill_from_flags(struct view *view, struct arena *arena, struct monit
     struct flag_evaluation now;
     struct monitor_settings set = {0};
     struct error error = {0};
-    struct bytes text;
     const struct reader reader = view_reader(view);
     if (!flag_read(reader, FLAG_ERROR_THRESHOLD, arena, &flag) ||
         !flag_evaluate(reader, FLAG_ERROR_THRESHOLD, arena, &now))
         return;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     if (value_to_line(now.value, &text)) {
         const char *line = arena_text(arena, (const char *)text.data, text.length);
         const size_t length = strlen(line);
@@ -39,7 +38,6 @@ static void fill_from_flags(struct view *view, struct arena *arena, struct monit
         if (monitor_setting_read(&set, FLAG_ERROR_THRESHOLD, line, arena, &error) == ERROR_OK)
             monitor_settings_fill(settings, &set);
     }
-    bytes_done(&text);
 }
 
 static void fill_task(struct view *view, struct arena *arena, const struct plan *plan,
@@ -123,9 +121,8 @@ struct versions {
 static bool visit_version(void *context, struct span key, struct span value)
 {
     const struct versions *versions = context;
-    struct arena arena;
     struct plan plan;
-    arena_init(&arena, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(arena, PLAN_ARENA_BYTES);
     const char *both = arena_text(&arena, value.data, value.bytes),
                *plan_id = arena_text(&arena, (const char *)key.data + 1, key.bytes - 1);
     const size_t name = strcspn(both, "/");
@@ -133,7 +130,6 @@ static bool visit_version(void *context, struct span key, struct span value)
         versions->visit(versions->context, arena_text(&arena, both, name), both + name + 1);
     else if (plan_read(versions->reader, plan_id, &arena, &plan)) /* an old key has no value */
         versions->visit(versions->context, plan.artifact.name, plan.artifact.version);
-    arena_done(&arena);
     return true;
 }
 
@@ -178,24 +174,19 @@ uint64_t view_monitor_host_since(struct view *self, const char *plan_id, const c
 {
     const struct store_key key = plan_node_key(plan_id, host);
     struct plan_node node;
-    struct arena arena;
-    arena_init(&arena, NODE_ARENA_BYTES);
-    const uint64_t since_ms = view_get_record(self, &key, &plan_node_schema, &arena, &node) &&
-                                      node.state == NODE_ACTIVATED && node.exposed
-                                  ? node.activated_ms
-                                  : 0;
-    arena_done(&arena);
-    return since_ms;
+    SCOPED_ARENA(arena, NODE_ARENA_BYTES);
+    return view_get_record(self, &key, &plan_node_schema, &arena, &node) && node.state == NODE_ACTIVATED &&
+                   node.exposed
+               ? node.activated_ms
+               : 0;
 }
 
 enum monitor_side view_monitor_host_side(struct view *self, const char *plan_id, const char *host)
 {
     const struct store_key key = plan_node_key(plan_id, host);
     struct plan_node node;
-    struct arena arena;
-    arena_init(&arena, NODE_ARENA_BYTES);
+    SCOPED_ARENA(arena, NODE_ARENA_BYTES);
     const bool is_known = view_get_record(self, &key, &plan_node_schema, &arena, &node);
-    arena_done(&arena);
     if (!is_known || node.is_shielded)
         return is_known ? SIDE_OF_OTHER_PLAN : SIDE_UNKNOWN;
     if (node.state == NODE_ACTIVATED && node.exposed)
@@ -214,29 +205,22 @@ bool view_monitor_has_host(struct view *self, const char *plan_id, const char *h
 bool view_monitor_host_is_switching(struct view *self, const char *host_id, const char *artifact)
 {
     struct host host;
-    struct arena arena;
-    arena_init(&arena, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(arena, PLAN_ARENA_BYTES);
     const struct host_artifact *row =
         host_read(view_reader(self), host_id, &arena, &host) && host.silent_ms == 0
             ? host_artifact(&host, artifact)
             : NULL;
-    const bool is_switching = row != NULL && evidence_is_switching(row);
-    arena_done(&arena);
-    return is_switching;
+    return row != NULL && evidence_is_switching(row);
 }
 
 uint64_t view_monitor_count_neighbours(struct view *self, const struct monitor_task *task,
                                        const char *host_id, uint64_t time_ms)
 {
     struct host host;
-    struct arena arena;
-    arena_init(&arena, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(arena, PLAN_ARENA_BYTES);
     const struct host_artifact *row =
         host_read(view_reader(self), host_id, &arena, &host) ? host_artifact(&host, task->artifact) : NULL;
-    const uint64_t count =
-        row != NULL ? evidence_count_neighbours(&host, row, time_ms, task->settings.interval_ms) : 0;
-    arena_done(&arena);
-    return count;
+    return row != NULL ? evidence_count_neighbours(&host, row, time_ms, task->settings.interval_ms) : 0;
 }
 
 enum error_code view_monitor_artifact(struct view *self, const char *plan_id, struct arena *arena,
@@ -369,10 +353,9 @@ enum error_code view_monitors(struct view *self, const struct page *page, struct
 
 enum error_code view_monitor(struct view *self, const char *plan_id, struct json_t **out, struct error *error)
 {
-    struct arena arena;
     struct plan plan;
     struct monitor monitor;
-    arena_init(&arena, 2 * PLAN_ARENA_BYTES);
+    SCOPED_ARENA(arena, 2 * PLAN_ARENA_BYTES);
     enum error_code code = plan_find(self, plan_id, &arena, &plan, error);
     if (code == ERROR_OK && monitor_read(view_reader(self), plan_id, &arena, &monitor)) {
         json_t *json = monitor_json(self, &plan, &monitor, &arena);
@@ -387,6 +370,5 @@ enum error_code view_monitor(struct view *self, const char *plan_id, struct json
             code = error_set(error, ERROR_NOT_FOUND, "no monitor has watched plan \"%s\" yet%s", plan_id,
                              plan.monitor.gate == PLAN_UNWATCHED ? "; it was created without one" : "");
     }
-    arena_done(&arena);
     return code;
 }

@@ -47,14 +47,12 @@ static bool count_new_host(void *context, struct span key, struct span value)
     struct census *self = context;
     struct roster *lineup = &self->lineup;
     struct seats seats;
-    struct arena one;
     (void)value;
-    arena_init(&one, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(one, PLAN_LINEUP_BYTES);
     const char *host_id = arena_text(&one, (const char *)key.data + 1, key.bytes - 1);
     if (seats_read_needed(lineup, &one, host_id, NULL, &seats) && !seats.all[self->place].there)
         self->hosts +=
             wanted_version(seats.plans, seats.count, &seats.is, true).by == &seats.plans[self->place];
-    arena_done(&one);
     spend_reads(&self->reads, 2 + lineup->count);
     return self->reads > 0;
 }

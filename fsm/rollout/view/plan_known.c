@@ -23,19 +23,16 @@ struct walk {
 /* Labels come with a node's reports: the plan that it belongs to has them. */
 static uint64_t stage_of(const struct walk *walk, const char *node_id, struct span owner)
 {
-    struct arena one;
     struct plan_node node = {0};
     const char *plan_id;
-    arena_init(&one, NODE_ARENA_BYTES);
+    SCOPED_ARENA(one, NODE_ARENA_BYTES);
     if (plan_owner_unpack(walk->reader, owner, &one, &plan_id)) {
         const struct store_key key = plan_node_key(plan_id, node_id);
         if (!reader_get_record(walk->reader, &key, &plan_node_schema, &one, &node))
             node = (struct plan_node){0};
     }
     const struct candidate who = candidate_node(walk->plan, node_id, node.labels, node.label_count);
-    const uint64_t stage = plan_stage_of(walk->plan, &who);
-    arena_done(&one);
-    return stage;
+    return plan_stage_of(walk->plan, &who);
 }
 
 static bool add_node(struct walk *walk, const char *node_id, uint64_t stage)
@@ -62,9 +59,8 @@ static bool visit_host(void *context, struct span key, struct span value)
 {
     struct walk *walk = context;
     struct host host;
-    struct arena one;
     (void)key;
-    arena_init(&one, HOST_ARENA_BYTES);
+    SCOPED_ARENA(one, HOST_ARENA_BYTES);
     bool goes_on = true;
     if (reader_unpack(walk->reader, &host_schema, value, &one, &host)) {
         const struct candidate who = candidate_host(walk->plan, &host);
@@ -73,7 +69,6 @@ static bool visit_host(void *context, struct span key, struct span value)
             note_health(walk, &host, &walk->stages[stage]);
         goes_on = add_node(walk, host.host_id, stage);
     }
-    arena_done(&one);
     return goes_on;
 }
 
@@ -81,13 +76,10 @@ static bool visit_owned(void *context, struct span key, struct span value)
 {
     struct walk *walk = context;
     struct host host;
-    struct arena one;
-    arena_init(&one, HOST_ARENA_BYTES);
+    SCOPED_ARENA(one, HOST_ARENA_BYTES);
     const char *node_id = arena_text(&one, (const char *)key.data + walk->head, key.bytes - walk->head);
-    const bool goes_on = host_read(walk->reader, node_id, &one, &host) || /* it is there already */
-                         add_node(walk, node_id, stage_of(walk, node_id, value));
-    arena_done(&one);
-    return goes_on;
+    return host_read(walk->reader, node_id, &one, &host) || /* it is there already */
+           add_node(walk, node_id, stage_of(walk, node_id, value));
 }
 
 void plan_known(struct reader reader, const struct plan *plan, struct arena *arena, struct plan_known *stages)

@@ -40,14 +40,12 @@ static bool visit_host(void *context, struct span key, struct span value)
 {
     struct survey *self = context;
     struct host host;
-    struct arena one;
     (void)key;
-    arena_init(&one, HOST_ARENA_BYTES);
+    SCOPED_ARENA(one, HOST_ARENA_BYTES);
     const bool whole = reader_unpack(self->reader, &host_schema, value, &one, &host);
     for (size_t i = 0; whole && i < host.label_count; i++)
         if (strcmp(host.labels[i].key, self->wanted->key) == 0)
             count_value(self, host.labels[i].value);
-    arena_done(&one);
     return whole && ++self->looked < PLAN_KNOWN_MAX;
 }
 

@@ -43,8 +43,7 @@ static const char *detail_of(struct view *view, const struct plan *plan, const s
 
 json_t *plan_node_json(struct view *view, const struct plan *plan, const struct plan_node *node)
 {
-    struct arena arena;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     const char *stage_id = node->stage < plan->stage_count ? plan->stages[node->stage].spec.stage_id : NULL;
     json_t *object =
         json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:o, s:b, s:s*}", "node_id", node->node_id, "state",
@@ -53,7 +52,6 @@ json_t *plan_node_json(struct view *view, const struct plan *plan, const struct 
                   "activated_at", json_of_time(node->activated_ms), "updated_at",
                   json_of_time(node->updated_ms), "silent", plan_node_silent(plan, node), "output",
                   output_find(node->detail) != NULL ? output_take(node->detail) : node->output);
-    arena_done(&arena);
     return view_shown(view, object, "node", node->node_id);
 }
 
@@ -86,29 +84,24 @@ static bool take_node(struct node_walk *walk, const struct plan_node *node)
 static bool visit_node(void *context, struct span key, struct span value)
 {
     struct node_walk *walk = context;
-    struct arena arena;
     struct plan_node node;
     (void)key;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     bool good = plan_node_unpack(view_reader(walk->view), walk->plan, value, &arena, &node);
     if (good && !has_trouble(&node)) /* those are listed first */
         good = take_node(walk, &node);
-    arena_done(&arena);
     return good;
 }
 
 static bool visit_state(void *context, struct span key, struct span value)
 {
     struct node_walk *walk = context;
-    struct arena arena;
     struct plan_node node;
     (void)value;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     const char *node_id = arena_text(&arena, (const char *)key.data + walk->head, key.bytes - walk->head);
-    const bool good =
-        plan_node_read(view_reader(walk->view), walk->plan, node_id, &arena, &node) && take_node(walk, &node);
-    arena_done(&arena);
-    return good;
+    return plan_node_read(view_reader(walk->view), walk->plan, node_id, &arena, &node) &&
+           take_node(walk, &node);
 }
 
 json_t *plan_nodes_json(struct view *view, const struct plan *plan, size_t nodes_max, bool *more)
@@ -143,10 +136,9 @@ struct naming {
 static bool name_awaited(void *context, struct span key, struct span value)
 {
     struct naming *self = context;
-    struct arena one;
     struct plan_node node;
     (void)value;
-    arena_init(&one, NODE_ARENA_BYTES);
+    SCOPED_ARENA(one, NODE_ARENA_BYTES);
     const char *node_id = arena_text(&one, (const char *)key.data + self->head, key.bytes - self->head);
     if (plan_node_read(view_reader(self->view), self->plan, node_id, &one, &node) &&
         (node.state != NODE_ACTIVATED || node.unproven)) {
@@ -155,7 +147,6 @@ static bool name_awaited(void *context, struct span key, struct span value)
         self->names =
             arena_printf(self->arena, "%s%s%s%s", self->names, self->count++ == 0 ? "" : ", ", node_id, why);
     }
-    arena_done(&one);
     return self->count < NAMED_MAX && --self->looks > 0;
 }
 
@@ -265,50 +256,44 @@ static enum error_code parse_state(const char *text, uint32_t *out, struct error
 enum error_code view_plan_nodes(struct view *self, const char *plan_id, const char *state,
                                 const struct page *page, struct json_t **out, struct error *error)
 {
-    struct arena arena;
     struct plan plan;
     uint32_t wanted;
     enum error_code code = parse_state(state, &wanted, error);
     if (code != ERROR_OK)
         return code;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     code = plan_find(self, plan_id, &arena, &plan, error);
     if (code == ERROR_OK)
         code = check_unpruned(self, &plan, error);
     if (code == ERROR_OK)
         code = list_nodes(self, &plan, wanted, page, out, error);
-    arena_done(&arena);
     return code;
 }
 
 enum error_code view_plan_node(struct view *self, const char *plan_id, const char *node_id,
                                struct json_t **out, struct error *error)
 {
-    struct arena arena;
     struct plan plan;
     struct plan_node node;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     enum error_code code = plan_find(self, plan_id, &arena, &plan, error);
     if (code == ERROR_OK && name_valid(node_id) &&
         plan_node_read(view_reader(self), &plan, node_id, &arena, &node))
         *out = plan_node_json(self, &plan, &node);
     else if (code == ERROR_OK && (code = check_unpruned(self, &plan, error)) == ERROR_OK)
         code = error_set(error, ERROR_NOT_FOUND, "plan \"%s\" has no host \"%.128s\"", plan_id, node_id);
-    arena_done(&arena);
     return code;
 }
 
 enum error_code view_artifact_plan(struct view *self, const char *artifact, uint64_t now_ms,
                                    struct json_t **out, struct error *error)
 {
-    struct arena arena;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     const char *plan_id = name_valid(artifact) ? plan_newest(view_reader(self), artifact, &arena) : NULL;
     enum error_code code = view_result(self, error);
     if (code == ERROR_OK && plan_id == NULL)
         code = error_set(error, ERROR_NOT_FOUND, "no plan of artifact \"%.128s\" has started", artifact);
     if (code == ERROR_OK)
         code = view_plan_at(self, plan_id, now_ms, out, error);
-    arena_done(&arena);
     return code;
 }

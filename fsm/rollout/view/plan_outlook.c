@@ -90,15 +90,12 @@ uint32_t plan_count_checks_to_rollback(struct reader reader, const struct plan *
 {
     if (!is_checking(reader, plan, monitor))
         return 0;
-    struct arena scratch;
-    arena_init(&scratch, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(scratch, PLAN_ARENA_BYTES);
     const struct series series = series_read(reader, plan->plan_id, &scratch);
     struct monitor_check check;
-    const uint32_t count = recall_check(&series, &monitor->watch, &check)
-                               ? repeat_until_rollback(plan, monitor->watch, &check, &scratch)
-                               : 0;
-    arena_done(&scratch);
-    return count;
+    return recall_check(&series, &monitor->watch, &check)
+               ? repeat_until_rollback(plan, monitor->watch, &check, &scratch)
+               : 0;
 }
 
 bool plan_has_early_errors(const struct plan *plan, const struct monitor *monitor)

@@ -309,15 +309,13 @@ static enum plan_phase first_phase(const struct plan *plan, bool publish)
 
 static bool follows_no_rollback(const struct trial *trial)
 {
-    struct arena arena;
     bool found = false;
-    arena_init(&arena, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(arena, PLAN_LINEUP_BYTES);
     struct undo lineup = {
         .reader = view_reader(trial->view), .arena = &arena, .artifact = trial->plan->artifact.name};
     undo_read_plans(&lineup);
     for (uint32_t i = 0; i < lineup.count; i++)
         found |= lineup.plans[i].artifact.no_rollback;
-    arena_done(&arena);
     return found;
 }
 
@@ -389,8 +387,7 @@ static void warn_about_hosts(struct trial *trial)
 
 static void warn_about_one_per(struct trial *trial)
 {
-    struct arena arena;
-    arena_init(&arena, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(arena, PLAN_LINEUP_BYTES);
     struct undo lineup = {
         .reader = view_reader(trial->view), .arena = &arena, .artifact = trial->plan->artifact.name};
     undo_read_plans(&lineup);
@@ -400,7 +397,6 @@ static void warn_about_one_per(struct trial *trial)
     if (last < end && last->one_per != NULL)
         add_warning(trial, arena_printf(trial->arena, "plan %s had one_per: %s, and this one doesn't",
                                         last->plan_id, last->one_per));
-    arena_done(&arena);
 }
 
 struct needy_flags {
@@ -481,9 +477,8 @@ enum error_code view_plan_trial(struct view *self, const struct plan_create *req
 {
     const struct reader reader = view_reader(self);
     const uint64_t time_ms = view_wall_ms(self);
-    struct arena arena;
     struct plan plan;
-    arena_init(&arena, TRIAL_ARENA_BYTES);
+    SCOPED_ARENA(arena, TRIAL_ARENA_BYTES);
     struct apply apply = {.arena = &arena,
                           .index = view_index(self) + 1,
                           .time_ms = now_ms > time_ms ? now_ms : time_ms,
@@ -512,6 +507,5 @@ enum error_code view_plan_trial(struct view *self, const struct plan_create *req
             json_decref(json);
         json_decref(trial.warnings);
     }
-    arena_done(&arena);
     return code;
 }

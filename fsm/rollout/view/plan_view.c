@@ -218,9 +218,8 @@ enum error_code plan_find(struct view *self, const char *plan_id, struct arena *
 enum error_code view_plan_with(struct view *self, const char *plan_id, uint64_t now_ms, bool with_nodes,
                                struct json_t **out, struct error *error)
 {
-    struct arena arena;
     struct plan plan;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     enum error_code code = plan_find(self, plan_id, &arena, &plan, error);
     if (code == ERROR_OK) {
         json_t *json = plan_json(self, &plan, amount_max(now_ms, view_wall_ms(self)), with_nodes, &arena);
@@ -230,7 +229,6 @@ enum error_code view_plan_with(struct view *self, const char *plan_id, uint64_t 
         else
             json_decref(json);
     }
-    arena_done(&arena);
     return code;
 }
 
@@ -248,9 +246,8 @@ enum error_code view_plan(struct view *self, const char *plan_id, struct json_t 
 enum error_code view_gates(struct view *self, const char *plan_id, const char *stage_id, uint64_t now_ms,
                            struct json_t **out, struct error *error)
 {
-    struct arena arena;
     struct plan plan;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     enum error_code code = plan_find(self, plan_id, &arena, &plan, error);
     if (code == ERROR_OK) {
         const size_t index = plan_stage_find(&plan, stage_id);
@@ -268,7 +265,6 @@ enum error_code view_gates(struct view *self, const char *plan_id, const char *s
                                  !(stage->phase == STAGE_OPEN && monitor_awaited(&plan)));
         }
     }
-    arena_done(&arena);
     return code;
 }
 
@@ -365,12 +361,11 @@ static json_t *stuck_row(struct stuck_walk *walk, const struct plan *plan, struc
 static bool visit_stuck(void *context, struct span key, struct span value)
 {
     struct stuck_walk *walk = context;
-    struct arena arena;
     struct plan plan;
     uint64_t filed_ms;
     const char *plan_id;
     (void)value;
-    arena_init(&arena, VIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, VIEW_ARENA_BYTES);
     plan_time_key_read(key, walk->head, &arena, &filed_ms, &plan_id);
     filed_ms = store_wall_ms(reader_meta(view_reader(walk->view)), filed_ms);
     const bool goes_on = filed_ms <= walk->until_ms && walk->rows < VIEW_PAGE_ROWS_MAX;
@@ -380,7 +375,6 @@ static bool visit_stuck(void *context, struct span key, struct span value)
             (struct stuck_plan){plan_still_since_ms(&plan), stuck_row(walk, &plan, &arena)};
     walk->more = walk->more || (filed_ms <= walk->until_ms && !goes_on);
     walk->rows++;
-    arena_done(&arena);
     return goes_on;
 }
 

@@ -48,18 +48,16 @@ static void count_host(struct policy_coverage *self, const struct host *host, st
 static bool visit_host(void *context, struct span key, struct span value)
 {
     const struct survey *self = context;
-    struct arena one;
     struct host host;
     bool continues = false;
     (void)key;
-    arena_init(&one, SCRATCH_BYTES);
+    SCOPED_ARENA(one, SCRATCH_BYTES);
     const bool is_read = view_unpack(self->view, &host_schema, value, &one, &host);
     for (size_t i = 0; is_read && i < self->count; i++)
         if (self->is_exact || self->all[i].artifacts == 0) {
             count_host(&self->all[i], &host, self->arena);
             continues = true;
         }
-    arena_done(&one);
     return continues;
 }
 
@@ -103,8 +101,7 @@ void policy_each_gap(struct view *view, void (*visit)(void *context, const char 
                      void *context)
 {
     const struct store_key policies = policy_key("");
-    struct arena arena;
-    arena_init(&arena, SCRATCH_BYTES);
+    SCOPED_ARENA(arena, SCRATCH_BYTES);
     struct survey self = {
         .view = view, .all = arena_new(&arena, POLICIES_MAX * sizeof *self.all), .arena = &arena};
     view_scan(view, &policies, false, add_required, &self);
@@ -112,5 +109,4 @@ void policy_each_gap(struct view *view, void (*visit)(void *context, const char 
     for (size_t i = 0; i < self.count; i++)
         if (self.all[i].artifacts == 0)
             visit(context, self.all[i].policy->name, policy_say_gap(&self.all[i], &arena));
-    arena_done(&arena);
 }

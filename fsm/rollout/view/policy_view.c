@@ -131,12 +131,9 @@ enum error_code view_policy_rules(struct view *self, const char *artifact, const
 {
     struct plan_target scope = {0};
     struct policy_rules rules;
-    struct arena arena;
-    arena_init(&arena, LABELS_ARENA_BYTES);
-    if (labels != NULL && !plan_labels_split(labels, &arena, &scope.labels, &scope.label_count)) {
-        arena_done(&arena);
+    SCOPED_ARENA(arena, LABELS_ARENA_BYTES);
+    if (labels != NULL && !plan_labels_split(labels, &arena, &scope.labels, &scope.label_count))
         return error_set(error, ERROR_INVALID, "labels: give KEY=VALUE,...");
-    }
     policy_rules_init_scope(&rules, view_reader(self), artifact, &scope);
     const struct policy asked = {
         .pattern = artifact, .labels = scope.labels, .label_count = scope.label_count};
@@ -148,7 +145,6 @@ enum error_code view_policy_rules(struct view *self, const char *artifact, const
                         json_boolean(reader_meta(view_reader(self))->role_holder_count > 0 &&
                                      !responders_are_named(view_reader(self))));
     policy_rules_done(&rules);
-    arena_done(&arena);
     return view_answer(self, json, out, error);
 }
 

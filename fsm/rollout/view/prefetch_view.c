@@ -113,9 +113,8 @@ json_t *view_host_prefetches(struct view *view, const char *host_id)
     if (bits == 0)
         return NULL;
     json_t *list = json_array();
-    struct arena arena;
     struct host host;
-    arena_init(&arena, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(arena, PLAN_LINEUP_BYTES);
     const bool takes_part =
         host_read(reader, host_id, &arena, &host) && standing_of(&host, NULL) != STANDING_DRAINED;
     for (size_t i = 0; takes_part && i < host.artifact_count && json_array_size(list) < AGENT_ARTIFACTS_MAX;
@@ -125,7 +124,6 @@ json_t *view_host_prefetches(struct view *view, const char *host_id)
             !host_row_is_stopped(row))
             add_prefetch(reader, &host, row->told.name, list);
     }
-    arena_done(&arena);
     if (json_array_size(list) > 0)
         return list;
     json_decref(list);

@@ -40,8 +40,7 @@ enum error_code view_retention(struct view *view, uint64_t trial_seconds, uint64
                                struct error *error)
 {
     const struct store_key plans = plan_key("");
-    struct arena arena;
-    arena_init(&arena, NODE_ARENA_BYTES);
+    SCOPED_ARENA(arena, NODE_ARENA_BYTES);
     struct retention_setting setting = {.keep_seconds = trial_seconds};
     if (trial_seconds == 0)
         setting = retention_read(view_reader(view), &arena);
@@ -57,7 +56,6 @@ enum error_code view_retention(struct view *view, uint64_t trial_seconds, uint64
                   setting.reason, "followed", count_json(&census, RETENTION_FOLLOWED), "recent",
                   count_json(&census, RETENTION_RECENT), "expired", count_json(&census, RETENTION_EXPIRED),
                   "pruned", count_json(&census, RETENTION_PRUNED), "complete", census.seen <= PLANS_MAX);
-    arena_done(&arena);
     return view_answer(view, view_shown(view, json, "retention of", "rollouts"), out, error);
 }
 

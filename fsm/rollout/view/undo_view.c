@@ -139,18 +139,15 @@ enum error_code view_undo(struct view *self, const char *artifact, const char *v
 enum error_code view_undo_with(struct view *self, const char *artifact, const struct undo_request *request,
                                struct json_t **out, struct error *error)
 {
-    struct arena arena;
     if (request->version != NULL && request->to != NULL)
         return error_set(error, ERROR_INVALID, "to: give either this or version");
-    arena_init(&arena, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(arena, PLAN_LINEUP_BYTES);
     struct undo undo = {
         .reader = view_reader(self), .arena = &arena, .artifact = artifact, .to = request->to};
     if (request->labels != NULL &&
-        !plan_labels_split(request->labels, undo.arena, &undo.labels, &undo.label_count)) {
-        arena_done(&arena);
+        !plan_labels_split(request->labels, undo.arena, &undo.labels, &undo.label_count))
         return error_set(error, ERROR_INVALID, "labels: give up to %u of KEY=VALUE, with commas between them",
                          PLAN_LABELS_MAX);
-    }
     if (name_valid(artifact))
         undo_look(&undo);
     enum error_code code = view_result(self, error);
@@ -169,7 +166,6 @@ enum error_code view_undo_with(struct view *self, const char *artifact, const st
         else
             json_decref(json);
     }
-    arena_done(&arena);
     return code;
 }
 

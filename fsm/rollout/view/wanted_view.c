@@ -182,12 +182,10 @@ bool plan_wanted(struct reader reader, const char *host_id, const char *artifact
                  struct plan_wish *out)
 {
     struct host host;
-    struct arena own;
-    arena_init(&own, APPLY_PART_BYTES);
+    SCOPED_ARENA(own, APPLY_PART_BYTES);
     const bool there = host_read(reader, host_id, &own, &host);
     if (there)
         plan_wanted_by_facts(reader, &host, artifact, NULL, arena, out);
-    arena_done(&own);
     return there;
 }
 

@@ -160,15 +160,13 @@ static bool visit_node(void *context, struct span key, struct span value)
 {
     struct survey *self = context;
     struct plan_node node;
-    struct arena one;
     (void)value;
     spend_units(self, 1);
-    arena_init(&one, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(one, PLAN_LINEUP_BYTES);
     const char *node_id = arena_text(&one, (const char *)key.data + self->head, key.bytes - self->head);
     if (plan_node_read(self->lineup.reader, self->plan, node_id, &one, &node) &&
         !(node.exposed && self->skips_exposed))
         count_node(self, &node, &one);
-    arena_done(&one);
     return self->units > 0;
 }
 
@@ -230,13 +228,12 @@ static bool visit_host(void *context, struct span key, struct span value)
 {
     struct survey *self = context;
     struct seats seats;
-    struct arena one;
     (void)value;
     self->out.unchecked = self->units == 0;
     if (self->units == 0)
         return false;
     spend_units(self, 1);
-    arena_init(&one, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(one, PLAN_LINEUP_BYTES);
     const char *host_id = arena_text(&one, (const char *)key.data + 1, key.bytes - 1);
     if (read_seats(self, host_id, &one, &seats) && seats.plans[self->place].may_have) {
         seats.plans[self->place].has = true;
@@ -244,7 +241,6 @@ static bool visit_host(void *context, struct span key, struct span value)
         self->out.checked++;
         count_agent(self, &(struct plan_node){.state = NODE_ACTIVATED}, &seats);
     }
-    arena_done(&one);
     return true;
 }
 

@@ -58,11 +58,9 @@ void pruned_write(struct apply *apply, const struct plan *plan, const struct des
 
 uint64_t pruned_at_ms(struct reader reader, const struct plan *plan)
 {
-    struct arena arena;
     struct pruned self;
-    arena_init(&arena, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(arena, PLAN_ARENA_BYTES);
     const uint64_t wall_ms = pruned_read(reader, plan, &arena, &self) ? self.wall_ms : 0;
-    arena_done(&arena);
     return wall_ms;
 }
 

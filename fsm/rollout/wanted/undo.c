@@ -24,17 +24,14 @@ static bool visit_key(void *context, struct span key, struct span value)
 {
     struct undo_walk *walk = context;
     struct undo *self = walk->undo;
-    struct arena one;
     (void)value;
     self->is_cut |= self->looks >= UNDO_LOOKS_MAX;
     if (self->is_cut)
         return false;
     self->looks += self->count;
-    arena_init(&one, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(one, PLAN_LINEUP_BYTES);
     const char *node_id = arena_text(&one, (const char *)key.data + walk->head, key.bytes - walk->head);
-    const bool goes_on = walk->visit(self, walk->plan, node_id, &one);
-    arena_done(&one);
-    return goes_on;
+    return walk->visit(self, walk->plan, node_id, &one);
 }
 
 void undo_visit_nodes(struct undo *self, struct undo_plan *plan, const struct store_key *prefix,
@@ -216,8 +213,7 @@ const char *undo_find_dependent(struct reader reader, const struct plan *plan, s
     if (!plan->started || plan_stages_flags(plan) || plan_is_withdrawn(plan) || !host_any(reader) ||
         version_same(plan_newest(reader, plan->artifact.name, arena), plan->plan_id))
         return NULL;
-    struct arena plans;
-    arena_init(&plans, PLAN_LINEUP_BYTES);
+    SCOPED_ARENA(plans, PLAN_LINEUP_BYTES);
     struct undo self = {.reader = reader,
                         .arena = &plans,
                         .artifact = plan->artifact.name,
@@ -238,6 +234,5 @@ const char *undo_find_dependent(struct reader reader, const struct plan *plan, s
     }
     const char *dependent =
         is_real || self.dependent == NULL ? NULL : arena_printf(arena, "%s", self.dependent);
-    arena_done(&plans);
     return dependent;
 }

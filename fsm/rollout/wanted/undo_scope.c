@@ -34,9 +34,8 @@ static bool judge_host(void *context, struct span key, struct span value)
 {
     struct undo *self = context;
     struct host host;
-    struct arena one;
     (void)key;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const bool is_whole = reader_unpack(self->reader, &host_schema, value, &one, &host);
     for (struct undo_plan *plan = self->all; is_whole && plan < self->all + self->count; plan++) {
         const struct candidate who = {
@@ -51,7 +50,6 @@ static bool judge_host(void *context, struct span key, struct span value)
                 break;
             }
     }
-    arena_done(&one);
     return is_whole && ++self->looks < UNDO_LOOKS_MAX;
 }
 

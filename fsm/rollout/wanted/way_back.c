@@ -12,16 +12,14 @@
 static const char *taken_back(struct reader reader, const struct plan *plan, const char *version,
                               struct arena *arena)
 {
-    struct arena one;
     struct plan home;
     const char *before = NULL;
-    arena_init(&one, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     const char *plan_id = plan_of_version(reader, plan->artifact.name, version, &one);
     if (plan_id != NULL && strcmp(plan_id, plan->plan_id) != 0 && plan_read(reader, plan_id, &one, &home) &&
         (home.phase == PLAN_ROLLED_BACK || home.phase == PLAN_CANCELLED) &&
         home.revert.state != REVERT_KEPT && home.artifact.previous_version != NULL)
         before = arena_text(arena, home.artifact.previous_version, strlen(home.artifact.previous_version));
-    arena_done(&one);
     return before;
 }
 

@@ -59,15 +59,12 @@ static void append_names(const json_t *object, const json_t *except, const char 
 
 const char *claims_list_names(const struct claims *self, struct arena *arena)
 {
-    struct bytes list;
-    bytes_init(&list, 0);
+    SCOPED_BYTES(list, 0);
     append_names(self->jwt, NULL, "", &list);
     append_names(self->userinfo, self->jwt, "", &list);
     if (list.length > NAMES_BYTES_MAX)
         bytes_append_text(&list, ", ...");
-    const char *text = arena_text(arena, (const char *)list.data, list.length);
-    bytes_done(&list);
-    return text;
+    return arena_text(arena, (const char *)list.data, list.length);
 }
 
 const char *claims_read_groups(const struct claims *self, const char *path, struct arena *arena,

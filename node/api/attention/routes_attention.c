@@ -276,7 +276,6 @@ enum error_code attention_get(struct request *request, struct view *view, json_t
 {
     struct kept_page *self = page_of(request, view, "attention");
     struct stamp now = stamp_now(request, view);
-    struct arena arena;
     if (!stamp_serves(&self->stamp, &now, request)) {
         struct attention_survey *survey = NULL;
         const enum error_code code = attention_survey_new(view, &now.time, &survey, error);
@@ -288,12 +287,11 @@ enum error_code attention_get(struct request *request, struct view *view, json_t
         self->json = view_needed_archives(view);
         self->stamp = now;
     }
-    arena_init(&arena, SWITCHES_BYTES);
+    SCOPED_ARENA(arena, SWITCHES_BYTES);
     struct attention_cluster cluster = attention_see_node(request, view, &arena);
     see_archives(request, self->json, &cluster);
     request->answer.index = self->stamp.index;
     *out = attention_json(self->survey, &cluster, now.time.now_ms);
-    arena_done(&arena);
     return ERROR_OK;
 }
 

@@ -17,8 +17,7 @@ static enum error_code check_artifact(struct request *request, struct error *err
 static enum error_code service_get(struct request *request, struct view *view, json_t **out,
                                    struct error *error)
 {
-    struct arena arena;
-    arena_init(&arena, ARENA_BYTES);
+    SCOPED_ARENA(arena, ARENA_BYTES);
     const struct attention_cluster cluster = attention_see_node(request, view, &arena);
     struct service_question question = {.artifact = request_parameter(request, "artifact"),
                                         .host_id = request_query(request, "host"),
@@ -28,11 +27,8 @@ static enum error_code service_get(struct request *request, struct view *view, j
     struct field_pair *labels = NULL;
     const bool is_read = text == NULL || plan_labels_split(text, &arena, &labels, &question.label_count);
     question.labels = labels;
-    const enum error_code code =
-        is_read ? view_service(view, &question, out, error)
-                : error_set(error, ERROR_INVALID, "labels: write them as KEY=VALUE,..., such as env=prod");
-    arena_done(&arena);
-    return code;
+    return is_read ? view_service(view, &question, out, error)
+                   : error_set(error, ERROR_INVALID, "labels: write them as KEY=VALUE,..., such as env=prod");
 }
 
 const struct route services_routes[] = {

@@ -7,8 +7,7 @@
 /* Whatever the outcome is, this answer is 200: the node that asked reads it out of the body. */
 static void answer_outcome(struct request *request)
 {
-    struct bytes packed;
-    bytes_init(&packed, OUTCOME_BYTES_MAX);
+    SCOPED_BYTES(packed, OUTCOME_BYTES_MAX);
     outcome_encode(&request->outcome, &packed);
     request->answer.index = request->outcome.index;
     request->answer.term = request->outcome.term;
@@ -16,7 +15,6 @@ static void answer_outcome(struct request *request)
         problem_answer(request, 500, "too_big", "the outcome is longer than %u bytes", OUTCOME_BYTES_MAX);
     else
         answer_raw(request, 200, OUTCOME_CONTENT_TYPE, &packed);
-    bytes_done(&packed);
 }
 
 static void internal_change(struct request *request)

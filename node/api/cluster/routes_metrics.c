@@ -26,13 +26,13 @@ static void count_tokens(struct service *service, struct metrics *metrics)
 static void metrics_show(struct request *request)
 {
     struct metrics *metrics = memory_zero(1, sizeof(*metrics));
-    struct bytes text, census;
+    struct bytes text;
     service_status(request->service, &metrics->node);
     server_count(request->server, &metrics->http);
     usage_read(metrics->node.data_dir, &metrics->usage);
     metrics->archives = files_get_usage(server_files(request->server));
     count_tokens(request->service, metrics);
-    bytes_init(&census, 0);
+    SCOPED_BYTES(census, 0);
     bulletin_read(request->service, &census); /* also on a follower, so that it counts as soon as it leads */
     if (metrics->node.consensus.ready)
         metrics->census = bytes_span(&census);
@@ -41,7 +41,6 @@ static void metrics_show(struct request *request)
     request->answer.index = metrics->node.consensus.applied_index;
     request->answer.term = metrics->node.consensus.term;
     free(metrics);
-    bytes_done(&census);
     answer_raw(request, 200, METRICS_CONTENT_TYPE, &text);
 }
 

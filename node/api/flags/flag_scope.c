@@ -37,9 +37,8 @@ enum error_code flag_scope_find(struct request *request, struct view *view, cons
     const struct reader reader = view_reader(view);
     const char *text = request_query(request, "scope"), *fault = NULL;
     struct field_pair *scope;
-    struct arena arena;
     size_t count;
-    arena_init(&arena, 16u << 20);
+    SCOPED_ARENA(arena, 16u << 20);
     const struct environments all = environments_read(reader, &arena);
     *environment = PRODUCTION;
     if (text == NULL && all.count > 0)
@@ -48,9 +47,7 @@ enum error_code flag_scope_find(struct request *request, struct view *view, cons
         fault = "scope: write it as KEY=VALUE, such as env=staging";
     else if (text != NULL && (fault = environment_find_fault(reader, scope, count, &arena)) == NULL)
         *environment = environment_of_labels(&all, scope, count);
-    const enum error_code code = fault != NULL ? error_set(error, ERROR_INVALID, "%s", fault) : ERROR_OK;
-    arena_done(&arena);
-    return code;
+    return fault != NULL ? error_set(error, ERROR_INVALID, "%s", fault) : ERROR_OK;
 }
 
 bool flag_scope_is_held(struct request *request, struct view *view)

@@ -95,9 +95,8 @@ static enum error_code definitions_trial(struct request *request, struct view *v
     const json_int_t room = (json_int_t)flag_count_room(view_reader(view));
     json_int_t created = 0;
     for (size_t i = 0; i < import->flag_count; i++) {
-        struct arena arena;
         uint64_t version;
-        arena_init(&arena, COMPARED_BYTES_MAX);
+        SCOPED_ARENA(arena, COMPARED_BYTES_MAX);
         const struct flag_define one = flag_import_at(view_reader(view), import, i, &arena);
         const enum flag_imported what = flag_import_compare(view_reader(view), &one, &arena, &version);
         struct flag_obstacle found = {.code = RESULT_OK};
@@ -110,7 +109,6 @@ static enum error_code definitions_trial(struct request *request, struct view *v
                                     FLAGS_MAX, room)};
         if (found.code != RESULT_OK) {
             problem_answer(request, result_status(found.code), result_name(found.code), "%s", found.why);
-            arena_done(&arena);
             json_decref(flags);
             json_decref(stays_on);
             *out = NULL;
@@ -120,7 +118,6 @@ static enum error_code definitions_trial(struct request *request, struct view *v
                                                flag_import_names[what], "version", (json_int_t)version));
         if (flag_import_stays_on(view_reader(view), &one, &arena))
             json_array_append_new(stays_on, json_string(import->flags[i].key));
-        arena_done(&arena);
     }
     *out = json_pack("{s:o, s:o, s:I}", "flags", flags, "stays_on", stays_on, "room", room);
     const enum error_code code = view_result(view, error);

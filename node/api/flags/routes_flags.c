@@ -43,10 +43,10 @@ static bool answer_plain_flag(struct request *request, struct view *view)
 {
     struct local_switches *local = server_local_switches(request->server);
     struct switch_local acts[LOCAL_ACTS_MAX];
-    struct bytes packed, text;
+    struct bytes text;
     if (local_switches_version(local) != 0 && local_switches_copy(local, &request->decoded, acts) > 0)
         return false;
-    bytes_init(&packed, 0);
+    SCOPED_BYTES(packed, 0);
     bytes_init(&text, 0);
     const bool answered = view_flag_packed(view, request_parameter(request, "key"), &packed) &&
                           value_to_line(bytes_span(&packed), &text);
@@ -54,7 +54,6 @@ static bool answer_plain_flag(struct request *request, struct view *view)
         bytes_append_text(&text, "\n");
         answer_raw(request, 200, JSON_CONTENT_TYPE, &text);
     }
-    bytes_done(&packed);
     return answered;
 }
 

@@ -106,11 +106,9 @@ static enum error_code narrow(struct request *request, struct view *view, struct
 
 static void refuse(struct request *request, const char *key, const char *why)
 {
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     ofrep_refuse(key, "GENERAL", why, &text);
     answer_raw(request, 500, CONTENT_TYPE, &text);
-    bytes_done(&text);
 }
 
 /* @return false: answered */
@@ -176,12 +174,10 @@ static uint32_t ask(struct request *request, const char *key, struct bytes *out)
 
 static void ofrep_evaluate(struct request *request)
 {
-    struct bytes out;
-    bytes_init(&out, 0);
+    SCOPED_BYTES(out, 0);
     const uint32_t status = ask(request, request_parameter(request, "key"), &out);
     if (status != 500)
         answer_raw(request, status, CONTENT_TYPE, &out);
-    bytes_done(&out);
 }
 
 /* --- all at once --- */
@@ -259,8 +255,7 @@ static void note_fetched(struct request *request)
 
 static void evaluate_all(struct request *request)
 {
-    struct bytes out;
-    bytes_init(&out, 0);
+    SCOPED_BYTES(out, 0);
     const uint32_t status = ask(request, NULL, &out);
     if (status == 200) {
         request->delivered = note_fetched;
@@ -268,7 +263,6 @@ static void evaluate_all(struct request *request)
     } else if (status != 500) {
         answer_raw(request, status, CONTENT_TYPE, &out);
     }
-    bytes_done(&out);
 }
 
 /* An older state than that of the notice would look like "nothing has changed". */

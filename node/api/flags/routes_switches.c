@@ -60,14 +60,12 @@ static const struct schema told_acts_shape = SHAPE("activations taken", taken_fi
 static bool holds_here(struct request *request, struct view *view, const char *name)
 {
     struct switch_local acts[LOCAL_ACTS_MAX];
-    struct arena arena;
     bool found = false;
-    arena_init(&arena, SWITCH_ARENA_BYTES);
+    SCOPED_ARENA(arena, SWITCH_ARENA_BYTES);
     const uint32_t count =
         local_switches_holding(server_local_switches(request->server), view_reader(view), &arena, acts);
     for (uint32_t i = 0; i < count; i++)
         found = found || strcmp(acts[i].name, name) == 0;
-    arena_done(&arena);
     return found;
 }
 
@@ -82,13 +80,12 @@ static bool read_switch(struct request *request, const char *name, bool needs_re
 {
     struct error error = {0};
     struct view *view = NULL;
-    struct arena arena;
     struct kill_switch found = {0};
     if ((needs_record ? service_view_doubted : service_view)(request->service, &view, &error) != ERROR_OK) {
         problem_error(request, &error);
         return false;
     }
-    arena_init(&arena, SWITCH_ARENA_BYTES);
+    SCOPED_ARENA(arena, SWITCH_ARENA_BYTES);
     /* An activation at this node needs the switch's record; a report doesn't. */
     const bool is_adopted =
         local_switches_has_adopted(server_local_switches(request->server), name, view_index(view));
@@ -99,7 +96,6 @@ static bool read_switch(struct request *request, const char *name, bool needs_re
         amount_max(found.reset_asked_ms,
                    local_switches_cluster_ms(view_reader(view), service_request_date_ms(request->service)));
     seen->has_forgotten_hosts = !needs_record && host_any_forgotten(view_reader(view));
-    arena_done(&arena);
     request->answer.index = view_index(view);
     service_view_close(request->service, view);
     if (!exists)
@@ -129,13 +125,11 @@ static bool is_on_record(struct request *request, const struct switch_local *act
     struct error error = {0};
     struct view *view = NULL;
     struct kill_switch found;
-    struct arena arena;
     if (service_view(request->service, &view, &error) != ERROR_OK)
         return false;
-    arena_init(&arena, SWITCH_ARENA_BYTES);
+    SCOPED_ARENA(arena, SWITCH_ARENA_BYTES);
     const bool is_known = kill_switch_read(view_reader(view), act->name, &arena, &found) &&
                           !switch_local_counts(view_reader(view), act);
-    arena_done(&arena);
     service_view_close(request->service, view);
     return is_known;
 }
@@ -282,12 +276,11 @@ static void tell_active_switches(struct request *request)
                                      .current = node->cluster_write_ready && node->freshness == NODE_CURRENT};
     struct error error = {0};
     struct view *view = NULL;
-    struct arena arena;
     if (service_view(request->service, &view, &error) != ERROR_OK) {
         problem_error(request, &error);
         return;
     }
-    arena_init(&arena, ACTIVE_SWITCHES_BYTES_MAX);
+    SCOPED_ARENA(arena, ACTIVE_SWITCHES_BYTES_MAX);
     active_switches_read(view, &arena, &answer);
     const enum error_code code = view_result(view, &error);
     service_view_close(request->service, view);
@@ -295,7 +288,6 @@ static void tell_active_switches(struct request *request)
         answer_json(request, 200, schema_to_json(&active_switches_schema, &answer));
     else
         problem_error(request, &error);
-    arena_done(&arena);
 }
 
 bool switch_answer_fate(struct request *request)

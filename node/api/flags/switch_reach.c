@@ -35,15 +35,13 @@ struct roll_call {
 static bool note_if_unheard(void *context, struct span key, struct span value)
 {
     const struct roll_call *self = context;
-    struct arena one;
     struct host host;
     if (json_object_getn(self->heard, (const char *)key.data + 1, key.bytes - 1) != NULL)
         return true;
-    arena_init(&one, HOST_ARENA_BYTES);
+    SCOPED_ARENA(one, HOST_ARENA_BYTES);
     const bool is_read = view_unpack(self->view, &host_schema, value, &one, &host);
     if (is_read)
         json_object_set_new(self->unheard, host.host_id, json_boolean(host.silent_ms != 0));
-    arena_done(&one);
     return is_read;
 }
 

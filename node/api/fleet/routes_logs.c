@@ -92,17 +92,14 @@ static enum error_code read_inquiry(struct request *request, struct inquiry *out
 static enum log_state judge_host(struct view *view, const char *artifact, const char *host_id)
 {
     struct host host;
-    struct arena one;
-    arena_init(&one, HOST_ARENA_BYTES);
+    SCOPED_ARENA(one, HOST_ARENA_BYTES);
     const bool is_known = host_read(view_reader(view), host_id, &one, &host);
-    const enum log_state state =
-        !audience_sees_scope(view, artifact, is_known ? host.labels : NULL, is_known ? host.label_count : 0)
-            ? LOGS_FORBIDDEN
-        : !is_known                                          ? LOGS_UNKNOWN_HOST
-        : semver_meets(host.agent_version, ">=" AGENT_FLOOR) ? LOGS_NO_ANSWER
-                                                             : LOGS_OLD_AGENT;
-    arena_done(&one);
-    return state;
+    return !audience_sees_scope(view, artifact, is_known ? host.labels : NULL,
+                                is_known ? host.label_count : 0)
+               ? LOGS_FORBIDDEN
+           : !is_known                                          ? LOGS_UNKNOWN_HOST
+           : semver_meets(host.agent_version, ">=" AGENT_FLOOR) ? LOGS_NO_ANSWER
+                                                                : LOGS_OLD_AGENT;
 }
 
 static enum error_code read_records(struct request *request, struct inquiry *inquiry, bool *may_see,

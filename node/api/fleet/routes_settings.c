@@ -22,13 +22,11 @@ static enum error_code try_request(struct request *request, struct view *view, b
                                    struct error *error)
 {
     struct preview preview = {0};
-    struct arena arena;
     if (flow_command(request, &settings_set_command, error) == NULL)
         return error->code;
-    arena_init(&arena, TRIAL_ARENA_BYTES);
+    SCOPED_ARENA(arena, TRIAL_ARENA_BYTES);
     view_pass_time(view, service_state_time_ms(request->service));
     const enum error_code code = view_try(view, bytes_span(&request->command), &arena, &preview, error);
-    arena_done(&arena);
     bytes_clear(&request->command);
     *would_pass = result_succeeded(preview.code) || preview.code == RESULT_REQUEST_REUSED;
     return code;

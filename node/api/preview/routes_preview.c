@@ -154,8 +154,7 @@ static enum error_code try_command(struct request *trial, struct view *view, jso
                                    struct error *error)
 {
     struct preview preview;
-    struct arena arena;
-    arena_init(&arena, PREVIEW_ARENA_BYTES);
+    SCOPED_ARENA(arena, PREVIEW_ARENA_BYTES);
     const enum error_code code = view_try(view, bytes_span(&trial->command), &arena, &preview, error);
     if (code == ERROR_OK && preview.refusal != NULL) {
         *out = refused_json(result_name(preview.code), output_remove(preview.refusal, &arena));
@@ -165,7 +164,6 @@ static enum error_code try_command(struct request *trial, struct view *view, jso
         *out = preview_json(&preview, json_true(),
                             result_status(preview.code) < 300 ? NULL : result_name(preview.code));
     }
-    arena_done(&arena);
     return code;
 }
 

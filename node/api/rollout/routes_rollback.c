@@ -217,11 +217,10 @@ static bool recall_outcome(struct request *request, const struct command_type *t
     struct result result = {0};
     struct view *view = NULL;
     struct command command;
-    struct arena arena;
     if (service_view(request->service, &view, &error) != ERROR_OK)
         return false;
     struct store *trial = view_open_trial(view);
-    arena_init(&arena, TIE_ARENA_BYTES);
+    SCOPED_ARENA(arena, TIE_ARENA_BYTES);
     bytes_clear(&request->command);
     if (command_encode_from(type, &origin, 0, body, &request->command, &error) == ERROR_OK &&
         command_decode(bytes_span(&request->command), &arena, &command, &error) == ERROR_OK)
@@ -238,7 +237,6 @@ static bool recall_outcome(struct request *request, const struct command_type *t
                                             .repeated = true,
                                             .body = bytes_span(&request->outcome_body)};
     }
-    arena_done(&arena);
     return is_repeat;
 }
 
@@ -291,15 +289,13 @@ static enum error_code encode_recovery(struct request *request, struct view *vie
     struct plan_recover body = make_recovery(asked, REVERT_STAGED);
     const struct command command = {.type = &rollout_recover_command, .body = &body};
     enum error_code code = ERROR_OK;
-    struct arena arena;
     struct plan plan;
-    arena_init(&arena, TIE_ARENA_BYTES);
+    SCOPED_ARENA(arena, TIE_ARENA_BYTES);
     const bool has_plan = view != NULL && plan_read_alone(view_reader(view), body.plan_id, &arena, &plan);
     if (has_plan)
         body.pace = plan_default_pace(&plan, ROLLBACK_BY_REQUEST);
     if (asked->preview_token != NULL)
         code = tie_to_preview(request, view, has_plan ? &plan : NULL, &command, &arena, error);
-    arena_done(&arena);
     const struct command_origin origin = request_origin(request);
     return code != ERROR_OK ? code
                             : command_encode_from(command.type, &origin, service_wall_ms(request->service),

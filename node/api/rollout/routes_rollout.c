@@ -86,14 +86,12 @@ static enum revert_pace find_default_pace(struct request *request)
     enum revert_pace pace = REVERT_STAGED;
     struct view *view;
     struct plan plan;
-    struct arena arena;
     if (json_array_size(json_object_get(request->json, "with_plans")) > 0 || /* they would get its pace */
         service_view(request->service, &view, &(struct error){0}) != ERROR_OK)
         return pace;
-    arena_init(&arena, PLAN_ARENA_BYTES);
+    SCOPED_ARENA(arena, PLAN_ARENA_BYTES);
     if (name_valid(plan_id) && plan_read_alone(view_reader(view), plan_id, &arena, &plan))
         pace = plan_default_pace(&plan, ROLLBACK_BY_REQUEST);
-    arena_done(&arena);
     service_view_close(request->service, view);
     return pace;
 }

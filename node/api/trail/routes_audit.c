@@ -119,10 +119,8 @@ static json_t *record_json(const struct audit_page *page, const struct audit_rec
 {
     json_t *json = schema_to_json(&audit_schema, record);
     if (page->with_text) {
-        struct arena arena;
-        arena_init(&arena, RECORD_TEXT_ARENA_BYTES);
+        SCOPED_ARENA(arena, RECORD_TEXT_ARENA_BYTES);
         json_object_set_new(json, "text", status_text(view_record_text(page->view, record, &arena)));
-        arena_done(&arena);
     }
     return json;
 }
@@ -130,13 +128,10 @@ static json_t *record_json(const struct audit_page *page, const struct audit_rec
 static bool has_word(const struct audit_page *page, const struct audit_record *record)
 {
     const struct page search = {.find = page->word};
-    struct arena arena;
-    arena_init(&arena, RECORD_TEXT_ARENA_BYTES);
-    const bool found = page_finds(&search, span_text(view_record_text(page->view, record, &arena))) ||
-                       (record->actor != NULL && page_finds(&search, span_text(record->actor))) ||
-                       (record->approver != NULL && page_finds(&search, span_text(record->approver)));
-    arena_done(&arena);
-    return found;
+    SCOPED_ARENA(arena, RECORD_TEXT_ARENA_BYTES);
+    return page_finds(&search, span_text(view_record_text(page->view, record, &arena))) ||
+           (record->actor != NULL && page_finds(&search, span_text(record->actor))) ||
+           (record->approver != NULL && page_finds(&search, span_text(record->approver)));
 }
 
 static bool take_record(void *context, const struct audit_record *record)

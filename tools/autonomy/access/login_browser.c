@@ -94,16 +94,14 @@ static void send_page(int connection, const char *status, const char *text)
 static const char *answer_visitor(struct cli *cli, int connection, char *request, const char *state)
 {
     static const char start[] = "GET " SSO_CALLBACK_PATH "?";
-    struct arena scratch; /* any page can send requests here */
     char *target = request + strlen("GET ");
-    arena_init(&scratch, REQUEST_BYTES);
+    SCOPED_ARENA(scratch, REQUEST_BYTES); /* any page can send requests here */
     bool ours = strncmp(request, start, strlen(start)) == 0;
     if (ours) {
         target[strcspn(target, " \r\n")] = '\0';
         const char *given = browser_argument(&scratch, target, "state");
         ours = given && strcmp(given, state) == 0;
     }
-    arena_done(&scratch);
     send_page(connection, ours ? "200 OK" : "404 Not Found",
               ours ? "You can close this page and return to the terminal.\n"
                    : "This request isn't part of the login that autonomy is waiting for.\n");

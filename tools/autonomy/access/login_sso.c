@@ -144,14 +144,12 @@ static enum cli_exit discover(struct sign_in *self)
 {
     char url[DISCOVERY_URL_BYTES];
     struct error error = {0};
-    struct bytes text;
     discovery_url(self->url, url);
-    bytes_init(&text, DISCOVERY_ANSWER_BYTES_MAX);
+    SCOPED_BYTES(text, DISCOVERY_ANSWER_BYTES_MAX);
     enum cli_exit exit = exchange(self, url, NULL, &text);
     if (exit == CLI_DONE &&
         discovery_read(bytes_span(&text), self->url, &self->discovery, &error) != ERROR_OK)
         exit = blame_issuer(self, CLI_FAILED, error.message);
-    bytes_done(&text);
     if (exit != CLI_DONE)
         return exit;
     if (!self->scopes)

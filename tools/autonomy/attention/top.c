@@ -88,9 +88,8 @@ static void wait_until(struct show *self, uint64_t until_ms)
 static enum cli_exit run_looks(struct show *self, uint64_t count)
 {
     struct cli *cli = self->top.cli;
-    struct arena kept;
     bool answered = true, first = !self->on_screen; /* printed figures are rates: one look goes ahead */
-    arena_init(&kept, CLI_MEMORY_MAX);
+    SCOPED_ARENA(kept, CLI_MEMORY_MAX);
     for (uint64_t looks = 0; (count == 0 || looks < count) && !self->quit && !ferror(cli->out);) {
         uint64_t next_ms = clock_monotonic_ms() + self->top.interval_ms;
         const bool has_answer = look_once(self, !first, &kept);
@@ -100,7 +99,6 @@ static enum cli_exit run_looks(struct show *self, uint64_t count)
         if (count == 0 || looks < count)
             wait_until(self, next_ms);
     }
-    arena_done(&kept);
     return answered ? CLI_DONE : CLI_UNREACHABLE;
 }
 

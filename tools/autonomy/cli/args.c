@@ -462,8 +462,7 @@ static enum cli_exit flag_before_command(struct cli *cli, const char *words, uin
         if (matches(*words ? arena_printf(&cli->arena, "%s %s", words, word) : word, &exact) > 0)
             break;
     }
-    struct bytes line;
-    bytes_init(&line, 0);
+    SCOPED_BYTES(line, 0);
     for (uint32_t i = 0; i < at; i++)
         append_word(&line, cli->arguments[i]);
     if (rest == cli->argument_count)
@@ -475,7 +474,6 @@ static enum cli_exit flag_before_command(struct cli *cli, const char *words, uin
     const char *text = cli->arguments[at];
     cli_fail(cli, CLI_USAGE, "%.*s is before the command; flags go after it:\n  autonomy%.*s",
              (int)strcspn(text, "="), text, (int)line.length, (const char *)line.data);
-    bytes_done(&line);
     return CLI_USAGE;
 }
 
@@ -640,8 +638,7 @@ enum cli_exit args_parse(struct cli *cli, bool *help)
 
 const char *cli_repeat(struct cli *cli, const char *without, const char *extra)
 {
-    struct bytes line;
-    bytes_init(&line, 0);
+    SCOPED_BYTES(line, 0);
     bytes_append_text(&line, "autonomy");
     const char *skip = without ? arena_printf(&cli->arena, "--%s", without) : NULL;
     for (uint32_t i = 0; i < cli->argument_count; i++) {
@@ -659,7 +656,5 @@ const char *cli_repeat(struct cli *cli, const char *without, const char *extra)
     }
     if (extra)
         bytes_printf(&line, " %s", extra);
-    const char *out = arena_text(&cli->arena, (const char *)line.data, line.length);
-    bytes_done(&line);
-    return out;
+    return arena_text(&cli->arena, (const char *)line.data, line.length);
 }

@@ -32,9 +32,8 @@ struct completer {
 /* Takes one word as a shell would. @return where it ends */
 static const char *take_word(struct completer *self, const char *at)
 {
-    struct bytes out;
     char quote = '\0';
-    bytes_init(&out, 0);
+    SCOPED_BYTES(out, 0);
     for (; *at && (quote || !strchr(" \t\n", *at)); at++) {
         if (*at == quote)
             quote = '\0';
@@ -47,7 +46,6 @@ static const char *take_word(struct completer *self, const char *at)
     }
     self->quote = quote;
     self->word = arena_text(&self->cli->arena, out.data ? (const char *)out.data : "", out.length);
-    bytes_done(&out);
     return at;
 }
 

@@ -148,8 +148,7 @@ static bool print_flags(FILE *out, const struct command *command, bool is_full)
     const struct flag *flag;
     const char *more = "";
     char head[128];
-    struct arena arena;
-    arena_init(&arena, CLI_MEMORY_MAX);
+    SCOPED_ARENA(arena, CLI_MEMORY_MAX);
     if (command_flag_at(command, 0))
         fputs("\nFlags:\n", out);
     for (uint32_t i = 0; (flag = command_flag_at(command, i)); i++) {
@@ -165,9 +164,7 @@ static bool print_flags(FILE *out, const struct command *command, bool is_full)
         free(text);
     }
     print_more(out, more);
-    const bool has_more = *more != '\0';
-    arena_done(&arena);
-    return has_more;
+    return *more != '\0';
 }
 
 void help_command(FILE *out, const struct command *command, bool is_full)
@@ -231,8 +228,7 @@ static void print_more_commands(FILE *out, const char *group)
 {
     const struct command *row;
     const char *more = "";
-    struct arena arena;
-    arena_init(&arena, CLI_MEMORY_MAX);
+    SCOPED_ARENA(arena, CLI_MEMORY_MAX);
     for (uint32_t i = 0; (row = command_row(i)) != NULL; i++) {
         if (row->successor || daily_find(row) || !help_in_group(command_name(row), group))
             continue;
@@ -240,7 +236,6 @@ static void print_more_commands(FILE *out, const char *group)
         add_more(&arena, &more, arena_text(&arena, rest, strcspn(rest, " ")));
     }
     print_more(out, more);
-    arena_done(&arena);
 }
 
 /* One screen for a user who knows only the program's name. */

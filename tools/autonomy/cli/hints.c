@@ -289,7 +289,6 @@ static bool asks_for_rollback(struct cli *cli)
 const char *hint_text(struct cli *cli, const char *code)
 {
     const char *at = hint_find(code), *local = lacks_quorum(code) ? hint_activate_locally(cli) : NULL;
-    struct bytes out;
     if (local != NULL)
         return local;
     if (!at)
@@ -307,7 +306,7 @@ const char *hint_text(struct cli *cli, const char *code)
         return CREATE;
     if (strstr(at, "{plan-id}") && cli->command && !named_plan(cli))
         return "find the release, and its phase: autonomy rollout list";
-    bytes_init(&out, 0);
+    SCOPED_BYTES(out, 0);
     while (*at) {
         size_t plain = strcspn(at, "{");
         bytes_append(&out, at, plain);
@@ -318,9 +317,7 @@ const char *hint_text(struct cli *cli, const char *code)
             at += length + 1;
         }
     }
-    const char *text = arena_text(&cli->arena, (const char *)out.data, out.length);
-    bytes_done(&out);
-    return text;
+    return arena_text(&cli->arena, (const char *)out.data, out.length);
 }
 
 /* --- commands in a hint --- */

@@ -60,12 +60,9 @@ void padded_print(const struct cli *cli, const char *text, uint32_t width, const
 
 const char *json_value_text(struct cli *cli, const struct json_t *json)
 {
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     CHECK(json_text(json, JSON_COMPACT | JSON_ENCODE_ANY, &text), "a JSON value that can't be written");
-    const char *copy = arena_text(&cli->arena, (const char *)text.data, text.length);
-    bytes_done(&text);
-    return copy;
+    return arena_text(&cli->arena, (const char *)text.data, text.length);
 }
 
 const char *member_text(struct cli *cli, const struct json_t *object, const char *name)
@@ -164,12 +161,10 @@ void object_print(struct cli *cli, const struct json_t *object)
 
 void json_write(FILE *out, const struct json_t *json, size_t form)
 {
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     CHECK(json_text(json, form | JSON_ENCODE_ANY, &text), "a JSON value that can't be written");
     bytes_append_text(&text, "\n");
     fwrite(text.data, 1, text.length, out);
-    bytes_done(&text);
 }
 
 void json_print(struct cli *cli, const struct json_t *json)

@@ -173,8 +173,7 @@ void screen_wrap(FILE *out, const char *text, uint32_t at, uint32_t indent, uint
 void screen_print(FILE *out, const char *text)
 {
     const uint32_t columns = screen_columns(out);
-    struct bytes line;
-    bytes_init(&line, 0);
+    SCOPED_BYTES(line, 0);
     while (columns > 0 && *text) {
         bytes_clear(&line);
         screen_cut(&line, text, columns);
@@ -185,7 +184,6 @@ void screen_print(FILE *out, const char *text)
         text += *text == '\n' ? 1 : 0;
     }
     fputs(text, out);
-    bytes_done(&line);
 }
 
 /* --- signals --- */
@@ -366,8 +364,7 @@ enum screen_event screen_look(struct screen *self, uint32_t wait_ms)
 
 void screen_draw(struct screen *self, const char *text)
 {
-    struct bytes out;
-    bytes_init(&out, 0);
+    SCOPED_BYTES(out, 0);
     for (uint32_t row = 1; row <= self->rows && *text; row++) {
         /* The line goes before its text comes: behind a full line the cursor stands on its last character. */
         bytes_printf(&out, "\033[%u;1H\033[2K", row);
@@ -381,5 +378,4 @@ void screen_draw(struct screen *self, const char *text)
             bytes_printf(&out, "\033[%u;1H\033[J", row + 1);
     }
     put(self, out.data, out.length);
-    bytes_done(&out);
 }

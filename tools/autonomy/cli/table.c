@@ -85,11 +85,9 @@ static struct layout lay_out(const struct table *self)
 
 static const char *cut_sentence(struct cli *cli, const char *text, uint32_t columns)
 {
-    struct bytes cut;
-    bytes_init(&cut, 0);
+    SCOPED_BYTES(cut, 0);
     screen_cut(&cut, text, columns);
     text = arena_text(&cli->arena, (const char *)cut.data, cut.length);
-    bytes_done(&cut);
     return text;
 }
 

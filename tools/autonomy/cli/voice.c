@@ -70,8 +70,7 @@ static bool fill_place(struct cli *cli, struct bytes *out, char *place, const js
 
 const char *voice_fill(struct cli *cli, const char *pattern, const json_t *answer)
 {
-    struct bytes out;
-    bytes_init(&out, 0);
+    SCOPED_BYTES(out, 0);
     while (*pattern != '\0') {
         const bool is_optional = *pattern == '[';
         const char *end = pattern + strcspn(pattern, is_optional ? "]" : "[");
@@ -88,9 +87,7 @@ const char *voice_fill(struct cli *cli, const char *pattern, const json_t *answe
         out.length = is_optional && !is_whole ? before : out.length;
         pattern += is_optional;
     }
-    const char *text = out.length > 0 ? arena_text(&cli->arena, (const char *)out.data, out.length) : "";
-    bytes_done(&out);
-    return text;
+    return out.length > 0 ? arena_text(&cli->arena, (const char *)out.data, out.length) : "";
 }
 
 void voice_quote(struct cli *cli, const char *lines)

@@ -50,15 +50,13 @@ void watch_answer(struct cli *cli, const struct json_t *answer, uint64_t index)
 {
     struct watch *self = cli->watch;
     json_t *bare = json_deep_copy(answer);
-    struct bytes text;
     strip(bare);
     char *dump = json_dumps(bare, JSON_COMPACT | JSON_ENCODE_ANY);
     CHECK(dump, "a JSON value that can't be written");
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     bytes_append(&text, self->digest, sizeof self->digest);
     bytes_append_text(&text, dump);
     hash_once(text.data, text.length, self->digest);
-    bytes_done(&text);
     free(dump);
     json_decref(bare);
     self->answers++;

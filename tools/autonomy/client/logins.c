@@ -116,11 +116,9 @@ const char *logins_say_cluster(struct arena *arena)
 
 static bool has_authority(struct arena *arena, struct span authority)
 {
-    struct bytes kept;
-    bytes_init(&kept, 0);
+    SCOPED_BYTES(kept, 0);
     const bool has = file_read(path_in(arena, NULL, "authority.pem"), &kept, NULL) == ERROR_OK &&
                      span_equal(bytes_span(&kept), authority);
-    bytes_done(&kept);
     return has;
 }
 

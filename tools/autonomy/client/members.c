@@ -38,14 +38,12 @@ static json_t *read_file(struct arena *arena)
     const char *folder = user_folder(arena, "XDG_CACHE_HOME", ".cache");
     if (!folder)
         return NULL;
-    struct bytes text; /* an export asks often: no place for the arena */
     struct error error = {0};
     json_t *json = NULL;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0); /* an export asks often: no place for the arena */
     const bool good = file_read_up_to(arena_printf(arena, "%s/members", folder), MEMBERS_FILE_BYTES_MAX,
                                       &text, &error) == ERROR_OK &&
                       json_parse(bytes_span(&text), &json, &error) == ERROR_OK;
-    bytes_done(&text);
     if (good && json_is_object(json))
         return json;
     json_decref(json);

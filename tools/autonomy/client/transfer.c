@@ -89,8 +89,7 @@ void transfer_begin(struct transfer *self, struct cluster_client *client)
                                 : self->chunk.data ? "application/octet-stream"
                                                    : NULL,
                                 change);
-    struct arena scratch; /* libcurl copies the URL */
-    arena_init(&scratch, CLI_MEMORY_MAX);
+    SCOPED_ARENA(scratch, CLI_MEMORY_MAX); /* libcurl copies the URL */
     self->curl = transfer_prepare(
         NULL,
         (struct http_call){.url = url_of(&scratch, self->url, self->path, timeout_ms),
@@ -102,7 +101,6 @@ void transfer_begin(struct transfer *self, struct cluster_client *client)
                            .fault = self->error,
                            .answer = &self->response,
                            .context = self});
-    arena_done(&scratch);
     if (sends && !self->may_arrive_twice) /* on a connection of its own it is certain whether it was sent */
         curl_easy_setopt(self->curl, CURLOPT_FRESH_CONNECT, 1L);
     CHECK(curl_multi_add_handle(client->multi, self->curl) == CURLM_OK, "libcurl doesn't take a request");

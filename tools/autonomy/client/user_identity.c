@@ -145,14 +145,12 @@ const char *user_identity_pin(void)
 const char *user_identity_authority_pin(struct arena *arena)
 {
     char *pin = arena_new(arena, AUTHORITY_PIN_BYTES);
-    struct bytes pem;
     struct error error = {0};
     if (own.authority == NULL)
         return own.token.pin;
-    bytes_init(&pem, 0);
+    SCOPED_BYTES(pem, 0);
     const bool read =
         file_read(own.authority, &pem, &error) == ERROR_OK && authority_pin_read(bytes_span(&pem), pin);
-    bytes_done(&pem);
     return read ? pin : NULL;
 }
 
@@ -241,18 +239,15 @@ bool user_identity_renew(const json_t *session)
 /* NOLINTNEXTLINE(readability-non-const-parameter): libcurl says what it takes */
 static int follow(void *context, char *remote, char *local, int remote_port, int local_port)
 {
-    struct bytes shown, kept;
     char pin[AUTHORITY_PIN_BYTES];
     struct error error = {0};
     (void)remote, (void)local, (void)remote_port, (void)local_port;
-    bytes_init(&shown, 0);
-    bytes_init(&kept, 0);
+    SCOPED_BYTES(shown, 0);
+    SCOPED_BYTES(kept, 0);
     if (http_call_authority(context, &shown, pin, &error) == ERROR_OK &&
         file_read(own.authority, &kept, &error) == ERROR_OK &&
         !span_equal(bytes_span(&shown), bytes_span(&kept)))
         (void)!file_make(own.authority, bytes_span(&shown), 0644, true, &error); /* the next time, then */
-    bytes_done(&shown);
-    bytes_done(&kept);
     return CURL_PREREQFUNC_OK;
 }
 
@@ -260,14 +255,12 @@ static int follow(void *context, char *remote, char *local, int remote_port, int
 /* NOLINTNEXTLINE(readability-non-const-parameter): libcurl says what it takes */
 static int check_pin(void *context, char *remote, char *local, int remote_port, int local_port)
 {
-    struct bytes shown;
     char pin[AUTHORITY_PIN_BYTES] = "";
     struct error error = {0};
     (void)remote, (void)local, (void)remote_port, (void)local_port;
-    bytes_init(&shown, 0);
+    SCOPED_BYTES(shown, 0);
     const bool good =
         http_call_authority(context, &shown, pin, &error) == ERROR_OK && strcmp(pin, own.token.pin) == 0;
-    bytes_done(&shown);
     return good ? CURL_PREREQFUNC_OK : CURL_PREREQFUNC_ABORT;
 }
 

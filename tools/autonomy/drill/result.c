@@ -179,13 +179,11 @@ static void print_result(struct cli *cli, const json_t *result)
 static enum error_code save_report(struct cli *cli, const json_t *result, const char *path,
                                    struct error *error)
 {
-    struct bytes page;
-    bytes_init(&page, 0);
+    SCOPED_BYTES(page, 0);
     drill_report_write(cli, result, &page);
     enum error_code code = file_check_replaceable(path, error);
     if (code == ERROR_OK)
         code = file_make(path, bytes_span(&page), 0644, true, error);
-    bytes_done(&page);
     return code;
 }
 

@@ -11,13 +11,11 @@
 /* A number or boolean that JSON would spell another way: 1.10, but not 1.1 or true. */
 static bool is_respelled(const json_t *value, const json_t *written)
 {
-    struct bytes text;
     if (!json_is_number(value) && !json_is_boolean(value))
         return false;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     const bool same = json_text(value, JSON_ENCODE_ANY, &text) &&
                       span_equal(bytes_span(&text), span_text(json_string_value(written)));
-    bytes_done(&text);
     return !same;
 }
 

@@ -48,12 +48,10 @@ static enum error_code make_folder(const char *path, struct error *error)
 
 static enum error_code read_list(const struct packing *self, char **out, struct error *error)
 {
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     const enum error_code code = file_read(join(self, self->unpacked, AGENT_LIST), &text, error);
     bytes_append(&text, "", 1);
     *out = arena_printf(&self->cli->arena, "%s", (const char *)text.data);
-    bytes_done(&text);
     return code == ERROR_NOT_FOUND ? error_set(error, code,
                                                "it isn't a tarball of autonomy 0.7.0 or later, such as "
                                                "autonomy-VERSION-linux-amd64.tar.gz")

@@ -143,16 +143,12 @@ static bool take_round(void *context, enum cli_exit *exit)
 /** @return the names of the hosts in this state; "" if there are none */
 static const char *name_hosts(const struct errand *self, const char *state)
 {
-    struct bytes names;
     const char *host_id;
     json_t *host;
-    bytes_init(&names, 0);
+    SCOPED_BYTES(names, 0);
     json_object_foreach(self->hosts, host_id, host) if (member_is(self->cli, host, "state", state))
         bytes_printf(&names, "%s%s", names.length > 0 ? ", " : "", host_id);
-    const char *text =
-        names.length > 0 ? arena_text(&self->cli->arena, (const char *)names.data, names.length) : "";
-    bytes_done(&names);
-    return text;
+    return names.length > 0 ? arena_text(&self->cli->arena, (const char *)names.data, names.length) : "";
 }
 
 static enum cli_exit sum_up(const struct errand *self, enum cli_exit exit)

@@ -123,11 +123,10 @@ static enum error_code read_end(const char *path, size_t most, struct bytes *out
 static void put_text_file(struct bundle *self, const char *collector, const char *source, const char *path,
                           size_t most)
 {
-    struct bytes raw, clean;
     struct error error = {0};
     struct redact_text state = {0};
-    bytes_init(&raw, 0);
-    bytes_init(&clean, 0);
+    SCOPED_BYTES(raw, 0);
+    SCOPED_BYTES(clean, 0);
     if (read_end(source, most, &raw, &error) != ERROR_OK) {
         bundle_failed(self, collector, path, error.message);
     } else {
@@ -140,8 +139,6 @@ static void put_text_file(struct bundle *self, const char *collector, const char
         }
         bundle_put(self, collector, path, bytes_span(&clean));
     }
-    bytes_done(&raw);
-    bytes_done(&clean);
 }
 
 /* "logs/1-n1.log": short enough for the archive, and never a path out of it. */

@@ -269,11 +269,10 @@ static const struct command incident_note_row = {
 /* When a support bundle was made, as its manifest says; null for any other file. */
 static json_t *bundle_time(const char *path)
 {
-    struct bytes text;
     struct error error = {0};
     json_t *manifest = NULL;
     uint64_t made_ms;
-    bytes_init(&text, MANIFEST_BYTES_MAX);
+    SCOPED_BYTES(text, MANIFEST_BYTES_MAX);
     if (tarball_read(path, "manifest.json", &text, &error) == ERROR_OK)
         (void)!json_parse(bytes_span(&text), &manifest, &error);
     const char *made = json_string_value(json_object_get(manifest, "created_at"));
@@ -282,7 +281,6 @@ static json_t *bundle_time(const char *path)
             ? json_string(made)
             : json_null();
     json_decref(manifest);
-    bytes_done(&text);
     return time;
 }
 

@@ -139,13 +139,11 @@ static void print_text(struct cli *cli, const json_t *incident, const json_t *ti
 /* What people wrote stays text: it begins no markup, and ends no cell. */
 static const char *escaped(struct cli *cli, const char *text)
 {
-    struct bytes out;
-    bytes_init(&out, 0);
+    SCOPED_BYTES(out, 0);
     for (const char *at = one_line(cli, text); *at != '\0'; at++)
         bytes_printf(&out, strchr("\\`*[]<>|&~", *at) != NULL ? "\\%c" : "%c", *at);
     bytes_append(&out, "", 1);
     text = arena_printf(&cli->arena, "%s", (const char *)out.data);
-    bytes_done(&out);
     return text;
 }
 

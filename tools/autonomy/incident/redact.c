@@ -58,8 +58,7 @@ static json_t *clean_text(const json_t *value)
     const char *text = json_string_value(value);
     size_t length = json_string_length(value);
     struct redact_text state = {0};
-    struct bytes clean;
-    bytes_init(&clean, 0);
+    SCOPED_BYTES(clean, 0);
     for (size_t at = 0; at <= length;) {
         const char *end = memchr(text + at, '\n', length - at);
         size_t line = end ? (size_t)(end - text) - at : length - at;
@@ -69,7 +68,6 @@ static json_t *clean_text(const json_t *value)
     /* redact_line() ends every line; the text's last one has no end. */
     size_t kept = clean.length > 0 ? clean.length - 1 : 0;
     json_t *string = json_stringn(kept > 0 ? (const char *)clean.data : "", kept);
-    bytes_done(&clean);
     return string ? string : json_string(REDACTED);
 }
 
@@ -352,10 +350,8 @@ void redact_line(struct redact_text *self, const char *line, size_t length, stru
         bytes_append_text(out, REDACTED "\n");
         return;
     }
-    struct bytes once;
-    bytes_init(&once, 0);
+    SCOPED_BYTES(once, 0);
     redact_plain_line(self, line, length, &once);
     redact_urls_in(once.data ? (const char *)once.data : "", once.length, out);
     bytes_append_text(out, self->in_block ? " " REDACTED "\n" : "\n");
-    bytes_done(&once);
 }

@@ -32,13 +32,11 @@ void mcp_result_add(struct json_t *result, const char *text)
 
 struct json_t *mcp_result_object(bool is_error, struct json_t *object)
 {
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     CHECK(json_text(object, JSON_COMPACT, &text), "a JSON value that can't be written");
     bytes_append(&text, "", 1);
     json_t *result = mcp_result_text(is_error, (const char *)text.data);
     json_object_set_new(result, "structuredContent", object);
-    bytes_done(&text);
     return result;
 }
 
@@ -134,12 +132,10 @@ static uint64_t patience_ms(const struct cli *cli, const struct command *command
 struct json_t *mcp_call_run(struct mcp_server *server, struct mcp_call *call, struct mcp_line *line)
 {
     struct error error = {0};
-    struct arena arena;
     mcp_line_own(line, server->cli);
-    arena_init(&arena, CLI_MEMORY_MAX);
+    SCOPED_ARENA(arena, CLI_MEMORY_MAX);
     const enum error_code code = mcp_child_start(&call->child, mcp_line_arguments(line, &arena),
                                                  patience_ms(server->cli, line->command), &error);
-    arena_done(&arena);
     mcp_line_done(line);
     if (code == ERROR_OK)
         return NULL;

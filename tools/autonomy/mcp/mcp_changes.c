@@ -126,14 +126,12 @@ static json_t *finish_preview(struct mcp_server *server, struct mcp_call *call, 
         return mcp_result_object(
             false, json_pack("{s:o, s:n, s:s}", "present_state", shown, "token", "note",
                              "There is nothing to execute: this is done already, or under way."));
-    struct arena arena;
-    arena_init(&arena, CLI_MEMORY_MAX);
+    SCOPED_ARENA(arena, CLI_MEMORY_MAX);
     const char *text = mcp_line_text(&call->line, &arena);
     const struct mcp_change *change = remember(server, &call->line);
     json_t *preview =
         json_pack("{s:s, s:o, s:s, s:i}", "would_run", text, rule->look ? "present_state" : "would_happen",
                   shown, "token", change->token, "token_valid_s", (int)(MCP_TOKEN_MS / 1000));
-    arena_done(&arena);
     json_t *result = mcp_result_object(false, preview);
     mcp_result_add(result, ran->errors); /* warnings */
     return result;

@@ -126,8 +126,7 @@ static enum wish wish_of(const json_t *value)
 
 static void add_change(struct mcp_line *line, const char *key, const json_t *value)
 {
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     bytes_printf(&text, "%s=", key);
     if (strcmp(key, THE_SWITCH) == 0)
         bytes_append_text(&text, "1");
@@ -136,7 +135,6 @@ static void add_change(struct mcp_line *line, const char *key, const json_t *val
     else
         CHECK(json_text(value, JSON_ENCODE_ANY, &text), "a JSON value that can't be written");
     json_array_append_new(line->words, json_stringn((const char *)text.data, text.length));
-    bytes_done(&text);
 }
 
 /* @return NULL: `line` sets them */

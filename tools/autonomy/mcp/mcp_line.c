@@ -64,10 +64,8 @@ static enum error_code add_text(struct mcp_line *line, const struct flag *flag, 
         json_array_append_new(line->words, json_string(text));
         return ERROR_OK;
     }
-    struct arena arena;
-    arena_init(&arena, CLI_MEMORY_MAX);
+    SCOPED_ARENA(arena, CLI_MEMORY_MAX);
     mcp_line_add(line, flag->name, flag_time_text(&arena, flag, text)); /* "2h" as of the preview */
-    arena_done(&arena);
     return ERROR_OK;
 }
 

@@ -37,14 +37,12 @@ static const char instructions[] =
 
 static void send(struct mcp_server *server, json_t *message)
 {
-    struct bytes text;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     if (!server->gone && json_text(message, JSON_COMPACT, &text)) {
         bytes_append_text(&text, "\n");
         server->gone = fwrite(text.data, 1, text.length, server->cli->out) != text.length ||
                        fflush(server->cli->out) != 0;
     }
-    bytes_done(&text);
     json_decref(message);
 }
 

@@ -25,17 +25,15 @@ static json_t *file_url(struct cli *cli, const char *path)
 
 static enum error_code put_signature(const char *path, json_t *artifact, struct error *error)
 {
-    struct bytes text;
     if (!disk_exists(path))
         return ERROR_OK;
-    bytes_init(&text, 0);
+    SCOPED_BYTES(text, 0);
     enum error_code code = file_read_up_to(path, DOCUMENT_BYTES_MAX, &text, error);
     while (text.length > 0 && text.data[text.length - 1] == '\n')
         text.length--;
     if (code == ERROR_OK &&
         json_object_set_new(artifact, "signature", json_stringn((const char *)text.data, text.length)) != 0)
         code = error_set(error, ERROR_INVALID, "%s holds no signature", path);
-    bytes_done(&text);
     return code;
 }
 
@@ -66,12 +64,10 @@ enum error_code archive_put_identity(struct cli *cli, const char *path, json_t *
 {
     struct artifact *about = &out->about;
     *about = (struct artifact){.name = "", .version = ""};
-    struct bytes text;
-    bytes_init(&text, DOCUMENT_BYTES_MAX);
+    SCOPED_BYTES(text, DOCUMENT_BYTES_MAX);
     enum error_code code = tarball_read_with_top(path, "artifact.yaml", &text, out->top, error);
     if (code == ERROR_OK)
         code = artifact_parse(bytes_span(&text), &cli->arena, about, error);
-    bytes_done(&text);
     if (code == ERROR_OK)
         code = put_same(artifact, "name", about->name, error);
     if (about->no_rollback)

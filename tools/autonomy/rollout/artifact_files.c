@@ -76,18 +76,13 @@ static bool is_archive_of(const char *file, const char *name)
 {
     struct error error = {0};
     struct artifact artifact;
-    struct arena arena;
-    struct bytes text;
     if (fnmatch("*.tar.gz", file, 0) != 0 && fnmatch("*.tgz", file, 0) != 0)
         return false;
-    arena_init(&arena, MANIFEST_ARENA_BYTES);
-    bytes_init(&text, ARTIFACT_FILE_BYTES_MAX);
-    const bool is_own = tarball_read(file, ARTIFACT_FILE, &text, &error) == ERROR_OK &&
-                        artifact_parse(bytes_span(&text), &arena, &artifact, &error) == ERROR_OK &&
-                        text_same(artifact.name, name);
-    bytes_done(&text);
-    arena_done(&arena);
-    return is_own;
+    SCOPED_ARENA(arena, MANIFEST_ARENA_BYTES);
+    SCOPED_BYTES(text, ARTIFACT_FILE_BYTES_MAX);
+    return tarball_read(file, ARTIFACT_FILE, &text, &error) == ERROR_OK &&
+           artifact_parse(bytes_span(&text), &arena, &artifact, &error) == ERROR_OK &&
+           text_same(artifact.name, name);
 }
 
 /** An archive, its signature, or what an interrupted build has left. */

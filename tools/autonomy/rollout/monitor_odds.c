@@ -35,8 +35,7 @@ static struct played play(const struct monitor_settings *settings, const struct 
                           uint64_t *seed)
 {
     struct monitor_watch *watch = &(struct monitor_watch){0};
-    struct arena arena;
-    arena_init(&arena, ODDS_ARENA_BYTES);
+    SCOPED_ARENA(arena, ODDS_ARENA_BYTES);
     uint64_t last_ms = 0, now_ms = settings->interval_ms; /* so that the first check has counted something */
     const uint64_t outage_ms = now_ms + (uint64_t)(draw(seed) * (double)settings->watch_ms);
     monitor_watch_begin(watch, settings, now_ms);
@@ -57,7 +56,6 @@ static struct played play(const struct monitor_settings *settings, const struct 
         monitor_watch_take(watch, watch->checks + 1, now_ms, &check, &arena);
         last_ms = now_ms;
     }
-    arena_done(&arena);
     const enum end end = watch->phase == MONITOR_ROLLED_BACK ? ROLLED_BACK
                          : watch->phase == MONITOR_PASSED    ? PASSED
                                                              : LEFT;

@@ -156,12 +156,10 @@ static void check(struct simulation *self, const struct line *line)
 static enum error_code check_sample(void *context, json_t *json, struct error *error)
 {
     struct line read = {0};
-    struct arena arena;
-    arena_init(&arena, SAMPLE_BYTES_MAX);
+    SCOPED_ARENA(arena, SAMPLE_BYTES_MAX);
     const enum error_code code = read_sample(json, &arena, &read, error);
     if (code == ERROR_OK)
         check(context, &read);
-    arena_done(&arena);
     return code;
 }
 

@@ -46,19 +46,15 @@ enum cli_exit plan_file_check(struct cli *cli, const struct document *file)
 
 enum cli_exit plan_file_check_as(struct cli *cli, const struct schema *schema, const struct document *file)
 {
-    struct arena arena;
-    struct bytes faults;
     if (!cli_value(cli, "file"))
         return CLI_DONE;
-    arena_init(&arena, 16u * DOCUMENT_BYTES_MAX);
-    bytes_init(&faults, 0);
+    SCOPED_ARENA(arena, 16u * DOCUMENT_BYTES_MAX);
+    SCOPED_BYTES(faults, 0);
     enum cli_exit exit = CLI_DONE;
     if (!document_take(file, file->json, schema, &arena, arena_new(&arena, schema->bytes), &faults)) {
         exit = cli_fail(cli, CLI_FAILED, "the plan is invalid:\n%.*s", (int)faults.length - 1,
                         (const char *)faults.data);
         hint_say(cli, "correct these lines; --dry-run shows what the plan would do, and changes nothing");
     }
-    bytes_done(&faults);
-    arena_done(&arena);
     return exit;
 }

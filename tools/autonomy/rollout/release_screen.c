@@ -75,14 +75,11 @@ static void draw_stage(struct cli *cli, struct bytes *out, const json_t *stage, 
 const char *release_draw_stages(struct cli *cli, const json_t *plan)
 {
     const json_t *stages = json_object_get(plan, "stages");
-    struct bytes block;
-    bytes_init(&block, 0);
+    SCOPED_BYTES(block, 0);
     bytes_append_text(&block, "\n");
     for (size_t i = 0; i < json_array_size(stages); i++)
         draw_stage(cli, &block, json_array_get(stages, i), json_object_get(plan, "guard"));
-    const char *text = arena_text(&cli->arena, (const char *)block.data, block.length);
-    bytes_done(&block);
-    return text;
+    return arena_text(&cli->arena, (const char *)block.data, block.length);
 }
 
 void release_draw(struct cli *cli, const json_t *plan, const char *status, struct release_log *log)

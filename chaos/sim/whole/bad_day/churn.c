@@ -250,13 +250,11 @@ static void await_rollback(uint32_t version)
  * @return whether the newest release has lost its canary */
 static bool remove_lost_canary(void)
 {
-    struct arena arena;
     struct plan plan;
-    arena_init(&arena, FLEET_ARENA);
+    SCOPED_ARENA(arena, FLEET_ARENA);
     const bool is_lost = fleet_plan(reference_view(), fleet.shipped, &arena, &plan) && plan.guard.lost_canary;
     if (is_lost)
         (void)world_do("DELETE", text_of("/v1/hosts/%s?reason=r", plan.guard.canary), NULL);
-    arena_done(&arena);
     return is_lost;
 }
 

@@ -61,17 +61,15 @@ static uint64_t hash_host(const struct sim_host *host)
 static uint64_t hash_plans(void)
 {
     static uint64_t index, hash;
-    struct arena arena;
     struct plan plan;
     if (index == reference_index())
         return hash;
     index = reference_index();
     hash = 0;
-    arena_init(&arena, FLEET_ARENA);
+    SCOPED_ARENA(arena, FLEET_ARENA);
     for (uint32_t number = 1; number <= fleet.shipped; number++)
         if (fleet_plan(reference_view(), number, &arena, &plan))
             hash = mix(mix(mix(hash, plan.phase), plan.revert.state), plan.current);
-    arena_done(&arena);
     return hash;
 }
 

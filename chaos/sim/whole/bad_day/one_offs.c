@@ -59,8 +59,7 @@ static uint32_t check_records(void)
 {
     uint32_t open = 0;
     EACH_HOST (host) {
-        struct arena arena;
-        arena_init(&arena, FLEET_ARENA);
+        SCOPED_ARENA(arena, FLEET_ARENA);
         const struct host_artifact *row =
             host_read_artifact(view_reader(reference_view()), host->name, "web", &arena);
         const struct one_off_outcome said = row != NULL ? row->run.outcome : (struct one_off_outcome){0};
@@ -73,7 +72,6 @@ static uint32_t check_records(void)
         if (said.state == ONE_OFF_NOT_STARTED)
             json_object_set_new(denials, said.id, json_true());
         open += one_off_is_open(said.state);
-        arena_done(&arena);
     }
     return open;
 }

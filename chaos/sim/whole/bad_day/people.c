@@ -219,17 +219,15 @@ static void steer_rollback(void)
     static const char *const ways[] = {"'pace': 'staged'", "'pace': 'immediate'", "'policy': 'keep'",
                                        "'despite_down': true", "'despite_one_per': true"};
     uint32_t number = (uint32_t)fleet.shipped;
-    struct arena arena;
     struct plan plan;
     if (turns_to_settings()) {
         steer_settings();
         return;
     }
-    arena_init(&arena, FLEET_ARENA);
+    SCOPED_ARENA(arena, FLEET_ARENA);
     while (number > 0 &&
            !(fleet_plan(reference_view(), number, &arena, &plan) && plan.revert.state == REVERT_RUNNING))
         number--;
-    arena_done(&arena);
     if (number > 0 && (plan.budget.is_paused || world_chance(20)))
         (void)send_command("POST",
                            text_of("/v1/rollouts/h%u/%s", number, plan.budget.is_paused ? "resume" : "pause"),

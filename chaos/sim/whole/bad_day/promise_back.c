@@ -39,9 +39,8 @@ struct standing {
 static struct standing read_standing(uint32_t number)
 {
     struct standing standing = {0};
-    struct arena arena;
     struct plan plan;
-    arena_init(&arena, FLEET_ARENA);
+    SCOPED_ARENA(arena, FLEET_ARENA);
     if (fleet_plan(reference_view(), number, &arena, &plan)) {
         standing = (struct standing){
             .is_completed = plan.phase == PLAN_COMPLETED,
@@ -53,7 +52,6 @@ static struct standing read_standing(uint32_t number)
             .is_frozen = plan_is_frozen(&plan)};
         completed |= (uint64_t)(standing.is_completed || plan.guard.has_completed) << number;
     }
-    arena_done(&arena);
     return standing;
 }
 

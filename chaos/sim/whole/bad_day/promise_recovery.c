@@ -82,11 +82,9 @@ static bool is_ahead(const struct sim_host *host)
 {
     const struct process *leader = world_await_leader();
     struct view *view = state_view(leader->node->service.state);
-    struct arena arena;
     struct host record;
-    arena_init(&arena, FLEET_ARENA);
+    SCOPED_ARENA(arena, FLEET_ARENA);
     const bool found = host_read(view_reader(view), host->name, &arena, &record) && record.followed != NULL;
-    arena_done(&arena);
     state_view_close(leader->node->service.state, view);
     return found;
 }

@@ -53,8 +53,7 @@ static bool misses_rollback(const struct sim_host *host, struct arena *arena)
 
 static void look_at_hosts(void *context)
 {
-    struct arena arena;
-    arena_init(&arena, FLEET_ARENA);
+    SCOPED_ARENA(arena, FLEET_ARENA);
     EACH_HOST (host) {
         uint64_t *since_ms = &turn_ms[host - fleet.hosts];
         if (day.killed_ms != 0 && !host->flag_is_killed)
@@ -63,7 +62,6 @@ static void look_at_hosts(void *context)
         if (*since_ms != 0)
             check_delay(host, "rollback", *since_ms);
     }
-    arena_done(&arena);
     alarm_set(&next_look, LOOK_MS, look_at_hosts, context);
 }
 

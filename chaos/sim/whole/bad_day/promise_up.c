@@ -145,14 +145,12 @@ static struct count count_outages(const struct sim_host *mine)
 static uint64_t find_change_ms(const struct sim_host *host, enum move move)
 {
     const struct reader reader = view_reader(reference_view());
-    struct arena arena;
     struct plan plan;
-    arena_init(&arena, FLEET_ARENA);
+    SCOPED_ARENA(arena, FLEET_ARENA);
     const struct host_artifact *row =
         move == MOVE_RESTART ? host_read_artifact(reader, host->name, "web", &arena) : NULL;
     const bool has_plan = row != NULL && row->start.plan_id != NULL &&
                           start_plan_read(reader, row->start.plan_id, &arena, &plan);
-    arena_done(&arena);
     return has_plan ? plan.created_ms : 0;
 }
 

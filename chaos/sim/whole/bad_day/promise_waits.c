@@ -23,15 +23,12 @@ static struct wait {
 
 static bool is_in_plan(const struct sim_host *host, uint32_t number)
 {
-    struct arena arena;
     struct plan plan;
     struct plan_node node;
-    arena_init(&arena, FLEET_ARENA);
-    const bool is_in = fleet_plan(reference_view(), number, &arena, &plan) &&
-                       plan_node_read(view_reader(reference_view()), &plan, host->name, &arena, &node) &&
-                       node.stage != PLAN_STAGE_NONE;
-    arena_done(&arena);
-    return is_in;
+    SCOPED_ARENA(arena, FLEET_ARENA);
+    return fleet_plan(reference_view(), number, &arena, &plan) &&
+           plan_node_read(view_reader(reference_view()), &plan, host->name, &arena, &node) &&
+           node.stage != PLAN_STAGE_NONE;
 }
 
 static void check_success(const struct wait *self, const char *awaited)

@@ -48,16 +48,14 @@ static void add_plan(struct orders *self, const struct plan *plan, uint32_t numb
 static const struct orders *read_orders(void)
 {
     static struct orders orders;
-    struct arena arena;
     struct plan plan;
     if (orders.index == reference_index())
         return &orders;
     orders = (struct orders){.index = reference_index(), .completed = 1};
-    arena_init(&arena, FLEET_ARENA);
+    SCOPED_ARENA(arena, FLEET_ARENA);
     for (uint32_t number = 1; number <= fleet.shipped; number++)
         if (fleet_plan(reference_view(), number, &arena, &plan))
             add_plan(&orders, &plan, number);
-    arena_done(&arena);
     return &orders;
 }
 

@@ -29,9 +29,8 @@ struct order {
 static struct order read_order(uint32_t number)
 {
     struct order order = {0};
-    struct arena arena;
     struct plan plan;
-    arena_init(&arena, FLEET_ARENA);
+    SCOPED_ARENA(arena, FLEET_ARENA);
     if (fleet_plan(reference_view(), number, &arena, &plan))
         order =
             (struct order){.is_active = plan.phase == PLAN_ACTIVE,
@@ -39,7 +38,6 @@ static struct order read_order(uint32_t number)
                            .is_withdrawn = plan.phase == PLAN_ROLLED_BACK && plan.revert.state != REVERT_KEPT,
                            .is_kept = plan.revert.state == REVERT_KEPT,
                            .is_immediate = plan.revert.pace == REVERT_IMMEDIATE};
-    arena_done(&arena);
     return order;
 }
 

@@ -15,9 +15,8 @@ static uint32_t read_value(struct reader reader, const char *id, struct arena *a
 struct day_settings settings_read_orders(void)
 {
     const struct reader reader = view_reader(reference_view());
-    struct arena arena;
     struct restart change;
-    arena_init(&arena, SETTINGS_ARENA_BYTES);
+    SCOPED_ARENA(arena, SETTINGS_ARENA_BYTES);
     const struct settings_scope scope = settings_read_scope(reader, "web", NULL, 0, &arena);
     const struct settings_history history = settings_read_history(reader, &scope, &arena);
     const bool has_change = settings_find_restart(reader, &scope, &arena, &change);
@@ -27,18 +26,15 @@ struct day_settings settings_read_orders(void)
         .is_unfinished = scope.pending != NULL || scope.is_unsettled,
         .is_rolled_back = history.count > 0 && history.notes[0].outcome == REVISION_ROLLED_BACK,
         .is_paused = has_change && (change.stop == STOP_BY_PERSON || change.stop == STOP_PAUSED)};
-    arena_done(&arena);
     return orders;
 }
 
 enum restart_stop restart_read_stop(const char *restart_id)
 {
     const struct restart_verb which = {.artifact = "web", .restart_id = restart_id, .wants_stopped = true};
-    struct arena arena;
     struct restart restart;
-    arena_init(&arena, SETTINGS_ARENA_BYTES);
+    SCOPED_ARENA(arena, SETTINGS_ARENA_BYTES);
     const enum restart_stop stop =
         restart_find(view_reader(reference_view()), &which, &arena, &restart) ? restart.stop : STOP_NONE;
-    arena_done(&arena);
     return stop;
 }

@@ -136,13 +136,10 @@ void truth_update(void)
 
 bool truth_is_pinned(const struct sim_host *host)
 {
-    struct arena arena;
-    arena_init(&arena, FLEET_ARENA);
+    SCOPED_ARENA(arena, FLEET_ARENA);
     const struct host_artifact *row =
         host_read_artifact(view_reader(reference_view()), host->name, "web", &arena);
-    const bool is = row != NULL && row->pin != NULL;
-    arena_done(&arena);
-    return is;
+    return row != NULL && row->pin != NULL;
 }
 
 const char *truth_describe(const struct sim_host *host)

@@ -51,10 +51,8 @@ static uint64_t read_number(const struct process *node)
 {
     const struct store_key key = number_key();
     struct view *view = state_view(node->node->service.state);
-    struct bytes value;
-    bytes_init(&value, 0);
+    SCOPED_BYTES(value, 0);
     const uint64_t number = view_get(view, &key, &value) ? get_u64(value.data) : 0;
-    bytes_done(&value);
     state_view_close(node->node->service.state, view);
     return number;
 }

@@ -104,14 +104,11 @@ static enum drain_progress find_drain_progress(struct sim_host *host)
 static enum error_code take_answer(struct sim_host *host, struct span text)
 {
     struct error error = {0};
-    struct arena arena;
-    arena_init(&arena, FLEET_ARENA);
+    SCOPED_ARENA(arena, FLEET_ARENA);
     const enum error_code code = sync_read_with_base(text, &host->flags.base, &arena, &host->answer, &error);
     agent_flags_count(host, text, code);
-    if (code != ERROR_OK && fleet.disturb_answer != NULL) {
-        arena_done(&arena);
+    if (code != ERROR_OK && fleet.disturb_answer != NULL)
         return code;
-    }
     REQUIRE(code == ERROR_OK && host->answer.unread[0] == '\0', "http", "%s can't read its answer: %s%s",
             host->name, error.message, host->answer.unread);
     const struct sync_verdict verdict =
@@ -131,7 +128,6 @@ static enum error_code take_answer(struct sim_host *host, struct span text)
         }
         program_wake(program);
     }
-    arena_done(&arena);
     return ERROR_OK;
 }
 

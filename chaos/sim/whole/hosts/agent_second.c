@@ -9,14 +9,12 @@ static void take_stops(struct sim_host *host, struct span text, bool is_pushed)
 {
     static struct sync_answer answer;
     struct error error = {0};
-    struct arena arena;
-    arena_init(&arena, FLEET_ARENA);
+    SCOPED_ARENA(arena, FLEET_ARENA);
     REQUIRE(sync_read(text, &arena, &answer, &error) == ERROR_OK, "http",
             "%s can't read its second answer: %s", host->name, error.message);
     const bool has_killed = agent_flags_take_stops(host, &answer);
     (is_pushed ? second_note_push : second_note_answer)(&host->second, &host->sync, &answer, has_killed,
                                                         world.now_ms);
-    arena_done(&arena);
 }
 
 static bool take_event(void *context, const struct event_frame *frame)

@@ -83,7 +83,7 @@ static const char *say_overrides(const struct plan *plan)
     return arena_printf(
         plan->arena,
         "despite takes withdrawn, newer, failures, %spolicy, drain, window, and the names of kill switches",
-        plan->level >= LEVEL_8 ? "unchecked, compare, " : "");
+        plan->level >= LEVEL_8 ? "settings, unchecked, scope, compare, " : "");
 }
 
 static const char *find_fault_in_without(const struct plan_guard_spec *spec)

@@ -73,5 +73,5 @@ const struct flag with_restart_only[] = {
     {.name = "id",
      .type = FLAG_WORD,
      .value = "ID",
-     .help = "which one; by default the one that runs, or else the newest that has stopped"},
+     .help = "which one; by default the one that runs, but resume prefers the newest that has stopped"},
     {0}};

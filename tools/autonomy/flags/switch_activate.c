@@ -167,7 +167,7 @@ static const struct flag with_switch_activate[] = {
      .help = "end a freeze automatically at this time; not for a switch that covers flags"},
     {.name = "local",
      .type = FLAG_SWITCH,
-     .help = "activate on the answering node immediately, even without a quorum; it tells the others"},
+     .help = "activate on every node that can be reached, immediately and even without a quorum"},
     {0}};
 
 /* A leader whose API is blocked needs up to three seconds to hand over. */

@@ -674,8 +674,8 @@ const struct flag with_release_course[] = {
     {.name = "despite",
      .type = FLAG_WORD,
      .value = "FINDING,...",
-     .help = "override withdrawn, newer, failures, unchecked, scope, adopted, policy, compare, drain, "
-             "window, or a freeze by name; needs --reason"},
+     .help = "override withdrawn, newer, failures, settings, unchecked, scope, adopted, policy, compare, "
+             "drain, window, or a freeze by name; needs --reason"},
     DRY_RUN_ROW,
     PREVIEW_TOKEN_ROW,
     {0}};

@@ -99,7 +99,7 @@ const struct command audit_prune_row = {
         "Export the records first (autonomy audit export --output FILE): they can't be recovered. The number "
         "and hash of the last deleted record are kept, so that the rest can still be verified, and the "
         "deletion itself is recorded. The newest 100 records always stay, and so does everything since the "
-        "first record about an open release, an active kill switch or an open failover.",
+        "first record about an open release, incident or failover, or an active kill switch.",
     .example = "autonomy audit prune --keep-days 400 --reason \"retention policy\" --dry-run",
     .mcp = {.kind = MCP_LEFT_OUT, .why = "the records are exported first, to a file"},
 };

@@ -106,7 +106,7 @@ const char *service_say_health(const struct service_survey *self)
     struct arena *arena = self->arena;
     const uint64_t out = self->counts.maintenance;
     if (self->counts.total + out == 0)
-        return "is on no host that has an agent";
+        return "isn't installed on any host";
     const bool may_miss_errors = self->counts.hosts[SERVING_ERRORS] >= PULSE_WORKERS_MAX &&
                                  self->counts.up > self->counts.hosts[SERVING_ERRORS];
     const char *text = arena_printf(

@@ -9,6 +9,7 @@ import {
   environmentsOf,
   evidence,
   isSick,
+  offersSame,
   planFails,
   readService,
   remedy,
@@ -214,6 +215,8 @@ export async function artifact({ all }, name) {
       linkTo(item.id) === linkTo(`artifact/${name}`) ||
       (first.scope && item.artifact === name && item.id.startsWith("rollout/")),
   );
+  const lacksButton = item =>
+    item.id.startsWith("rollout/") && !environmentsOf(service).some(one => offersSame(one, item));
   return [
     h(
       "div",
@@ -237,7 +240,7 @@ export async function artifact({ all }, name) {
       card(
         "Needs attention",
         {},
-        rows(conditions.map(item => conditionRow({ ...item, change: null }, false))),
+        rows(conditions.map(item => conditionRow({ ...item, change: null }, lacksButton(item)))),
       ),
     await settingsCards(
       name,

@@ -1,5 +1,5 @@
 // One flag: its value in each environment, its history, and changing it.
-import { optional, path, read } from "./api.js";
+import { now, optional, path, read } from "./api.js";
 import { conditionRow, readAttention } from "./conditions.js";
 import { readEnvironments, within } from "./environments.js";
 import { because, findBlame } from "./flags.js";
@@ -16,6 +16,7 @@ import { brief, duration, ms, when } from "./words.js";
  * @property {import("./environments.js").Environment} environment
  * @property {Record<string, any>} flag  as GET /v1/flags/{key} answers there
  * @property {Record<string, any>} [staged]  the progress of its staged change
+ * @property {number} changedMs  when its last change was made; 0: it has had none of its own
  */
 
 const EXTRAS_MS = 1500;
@@ -81,6 +82,7 @@ function change(offered) {
           {
             name: "environment",
             label: "Environment",
+            isForgotten: true,
             choices: [["", "Choose one"], ...offered.map(({ environment: { name } }) => [name, name])],
           },
         ]),
@@ -98,6 +100,7 @@ function change(offered) {
     {
       name: "pace",
       label: "How",
+      isForgotten: true,
       choices: [
         ...PROVE_SECONDS.map(seconds => [String(seconds), `In stages of ${duration(seconds * 1000)}`]),
         ["0", "Everywhere at once"],
@@ -117,10 +120,17 @@ function change(offered) {
 /** @param {Value} value */
 const nameOf = ({ flag, environment }) => flag.key + environment.suffix;
 
-/** When its last change was made; 0: it has had none of its own. @param {Value} value */
-function lastChangeMs({ flag, environment }) {
-  if (flag.staged_by) return Number.MAX_VALUE;
-  return flag.version > (environment.suffix ? 0 : 1) && flag.changed_at ? ms(flag.changed_at) : 0;
+/**
+ * An environment that follows production shows the time of production's change.
+ * @param {Value} value
+ * @param {Value} production
+ */
+function findChangeMs({ flag, environment, staged }, production) {
+  if (flag.staged_by) return staged?.summary?.start_at ? ms(staged.summary.start_at) : now();
+  const isOwn = environment.suffix
+    ? !flag.follows || flag.changed_at !== production.flag.changed_at
+    : flag.version > 1;
+  return isOwn && flag.changed_at ? ms(flag.changed_at) : 0;
 }
 
 /** @param {Value} value */
@@ -133,10 +143,10 @@ const environmentRow = value =>
       "That is ",
       because(value.flag, value.staged?.summary),
       ".",
-      lastChangeMs(value) > 0 && !value.staged && ` It was changed ${when(value.flag.changed_at)}.`,
+      value.changedMs > 0 && !value.staged && ` It was changed ${when(value.flag.changed_at)}.`,
     ],
     action: [
-      lastChangeMs(value) > 0 &&
+      value.changedMs > 0 &&
         button(`Undo${within(value.environment)}…`, () => undoFlag(nameOf(value)), "small"),
       button(`Change${within(value.environment)}…`, () => change([value]), "small exposes"),
     ],
@@ -170,6 +180,7 @@ async function readValue(key, environment) {
   return {
     environment,
     flag,
+    changedMs: 0,
     staged: flag.staged_by && (await optional(read(path`/v1/releases/${flag.staged_by}`))),
   };
 }
@@ -204,10 +215,11 @@ export async function flag(_, name) {
   const environments = await readEnvironments();
   /** @type {Value[]} */
   const values = await Promise.all(environments.map(one => readValue(key, one)));
+  for (const one of values) one.changedMs = findChangeMs(one, values[0]);
   const meant = values.filter(one => !named || one.environment.name === named),
     [first] = meant;
   if (!first) throw Object.assign(new Error(`There is no environment ${named}.`), { status: 404 });
-  const last = meant.reduce((newest, one) => (lastChangeMs(one) > lastChangeMs(newest) ? one : newest));
+  const last = meant.reduce((newest, one) => (one.changedMs > newest.changedMs ? one : newest));
   const blame = findBlame(key, await asked),
     suspect = meant.find(one => nameOf(one) === blame?.undo_flag);
   const staged = values.flatMap(one => one.staged ?? []);
@@ -218,7 +230,7 @@ export async function flag(_, name) {
       crumbs: [h("a", { href: "#/flags" }, "Flags"), ` / ${key}`],
       detail: ["That is ", because(first.flag, first.staged?.summary), "."],
       buttons: [
-        lastChangeMs(last) > 0 &&
+        last.changedMs > 0 &&
           button(
             "Undo the last change…",
             () => undoFlag(nameOf(suspect ?? last), suspect && blame.suspects),

@@ -10,6 +10,7 @@ import { planOf } from "./remedies.js";
 import {
   evidence,
   isSick,
+  offersSame,
   readServices,
   remedy,
   serviceCause,
@@ -103,8 +104,7 @@ async function verdictCard(attention, services, open) {
     );
   const worst = !sick && counts.harm > 0 && items[0],
     rest = services.items.filter(service => service !== sick);
-  // One service has one button, which is in the heading.
-  const isToldAbove = item => sick && item.artifact === sick.artifact;
+  const isToldAbove = item => sick && offersSame(sick, item);
   const others = items
     .filter(item => item !== worst)
     .map(item => (item.suspects === sick?.suspect?.text ? { ...item, suspects: null } : item));

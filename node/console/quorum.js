@@ -18,7 +18,7 @@ export async function quorumCards(services) {
   const isNeeded = services.some(
     service => service.health === "down" && service.next?.action !== "kill_switch",
   );
-  const offer = (/** @type {{all: boolean}} */ one) => switchRow(one, isNeeded && Boolean(one.all));
+  const offer = (/** @type {{all: boolean}} */ one) => switchRow(one, isNeeded && Boolean(one.all), true);
   const switches = await optional(read("/v1/kill-switches", { limit: SWITCHES_MAX }));
   return h(
     "div",

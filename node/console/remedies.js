@@ -55,7 +55,10 @@ export const rollback = (id, why, pace, more) => ({
  * @param {string} why  the sentence that alarmed, so that there is nothing to type at night
  */
 export async function rollBack(id, why) {
-  const { scope: environment } = await optional(readPlan(id, NAME_MS));
+  const [plan, cluster] = await Promise.all(
+    [readPlan(id, NAME_MS), read("/v1/cluster", {}, NAME_MS)].map(optional),
+  );
+  const environment = plan.scope ?? (cluster.environments && !plan.error ? "all environments" : undefined);
   sheet({
     ...rollback(id, why, "staged"),
     environment,

@@ -49,6 +49,8 @@ import { capital, count, number } from "./words.js";
  * @property {string[]} [remedies]
  * @property {import("./remedies.js").SettingsUndo} [undo_settings]
  * @property {string} [way_back]
+ * @property {boolean} [isLesser]  it is an environment other than production
+ * @property {(string | undefined)[]} [elsewhere]  the releases that other environments run
  */
 
 const SERVICES_MAX = 8; // on one screen: each costs the node a walk through the fleet
@@ -75,15 +77,27 @@ export async function readService(artifact, which = {}) {
 }
 
 /** Production first. Without environments, the service itself. @param {Service} service */
-export const environmentsOf = service => (service.environments?.length ? service.environments : [service]);
+export const environmentsOf = service =>
+  service.environments?.length
+    ? service.environments.map((one, place, all) => ({
+        ...one,
+        isLesser: place > 0,
+        elsewhere: all.flatMap(other =>
+          other === one ? [] : other.versions.map(version => version.plan_id),
+        ),
+      }))
+    : [service];
 
 /**
- * Those that need attention, and then the first by name. Sorted with the worst first.
+ * Those that need attention, and then the first by name. The worst come first, and harm in production
+ * comes before all else.
  * @param {{items: {artifact?: string}[]}} attention
  */
 export async function readServices(attention) {
   const page = await optional(read("/v1/artifacts", { limit: SERVICES_MAX }, ANSWER_MS)),
-    rank = (/** @type {Service} */ service) => Object.keys(MARKS).indexOf(service.health);
+    healths = Object.keys(MARKS);
+  const rank = (/** @type {Service} */ { health, isLesser }) =>
+    healths.indexOf(health) - (MARKS[health] === "harm" && !isLesser ? healths.length : 0);
   const all = [
     ...new Set([...attention.items, ...(page.items ?? [])].map(item => item.artifact).filter(Boolean)),
   ];
@@ -140,6 +154,12 @@ export const serviceCause = ({ suspect, shared_cause: isShared, doubt }) =>
     .filter(Boolean)
     .join(" ");
 
+/**
+ * One release may be in several environments, and goes back in all.
+ * @param {Service} service @param {string} id
+ */
+const extent = ({ elsewhere }, id) => (elsewhere?.includes(id) ? " in all environments" : "");
+
 /** The node's advice, if that is a change. @param {Service} service */
 export function remedy(service) {
   const { action, target = "" } = service.next ?? {},
@@ -149,7 +169,22 @@ export function remedy(service) {
   if (action === "undo_flag") return undoFlagButton(target, why);
   if (service.undo_settings) return undoSettingsButton(service.undo_settings, why, true);
   if (action === "stop_restart") return button("Stop the restart…", () => stopRestart(service, why), "safer");
-  return action === "undo_release" && button("Roll back…", () => rollBack(target, why), "safer");
+  const where = extent(service, target),
+    kind = where && service.isLesser ? undefined : "safer";
+  return action === "undo_release" && button(`Roll back${where}…`, () => rollBack(target, why), kind);
+}
+
+/**
+ * Is the button of this condition the service's own?
+ * @param {Service} service
+ * @param {import("./conditions.js").Condition} item
+ */
+export function offersSame({ artifact, next, undo_settings: undo }, item) {
+  if (item.undo_flag) return next?.action === "undo_flag" && next.target === item.undo_flag;
+  if (item.undo_settings) return JSON.stringify(undo) === JSON.stringify(item.undo_settings);
+  return (
+    item.artifact === artifact && next?.action === "undo_release" && item.id === `rollout/${next.target}`
+  );
 }
 
 /** @param {Service} service @param {string} why */
@@ -164,12 +199,14 @@ const stopRestart = ({ artifact, scope }, why) =>
   });
 
 /** A person may know of harm that no signal shows. @param {Service} service */
-function wayBack({ artifact, health, versions, way_back: id }) {
-  const { version } = versions.find(one => one.plan_id === id) ?? {};
+function wayBack(service) {
+  const { artifact, versions, way_back: id } = service,
+    { version } = versions.find(one => one.plan_id === id) ?? {};
   return (
     id &&
-    MARKS[health] !== "harm" &&
-    button(`Roll back ${version}…`, () => rollBack(id, `${artifact} ${version} is taken back`))
+    button(`Roll back ${version}${extent(service, id)}…`, () =>
+      rollBack(id, `${artifact} ${version} is taken back`),
+    )
   );
 }
 
@@ -257,7 +294,7 @@ const plainRow = (service, parts) =>
     href: linkTo(`artifact/${service.artifact}`),
     text: serviceSentence(service),
     detail: serviceCause(service),
-    action: remedy(service) || wayBack(service),
+    action: remedy(service) || (serviceMark(service) !== "harm" && wayBack(service)),
     ...parts,
   });
 
@@ -300,7 +337,7 @@ export const environmentCards = service =>
       card(
         one.scope ?? "",
         { kind: serviceMark(one) === "harm" ? "alarm" : "" },
-        rows([plainRow(one)]),
+        rows([plainRow(one, { action: remedy(one) || wayBack(one) })]),
         evidence(one),
       ),
     ),

@@ -36,6 +36,7 @@ import { capital, ms, who } from "./words.js";
  * @property {string} reason
  * @property {string} started_by
  * @property {string} updated_at
+ * @property {boolean} [isLatest]  no release or restart has replaced its hosts' workers since
  * @property {string} [settings]
  * @property {string} [follows]
  * @property {boolean} can_resume
@@ -47,12 +48,14 @@ import { capital, ms, who } from "./words.js";
  * @typedef {{revision: number, outcome: string, made_at: string, made_by: string, reason: string, changes:
  *   string}} Revision
  * @typedef {{name: string, value: string | null, secret: boolean}} Setting
- * @typedef {{scope: string, revision: number, values: Setting[], history: Revision[]}} Scope
+ * @typedef {{scope: string, restart_id?: string, is_unfinished: boolean, revision: number,
+ *   values: Setting[], history: Revision[]}} Scope
  */
 
 const ANSWER_MS = 3000; // the buttons wait no longer
 const RECENT_MS = 6 * 3600000; // so long a failure is news
 const CHANGES_MAX = 4;
+const SCOPES_MAX = 8; // whose last changes are read, for each artifact
 const REVISIONS_SHOWN = 5;
 
 /**
@@ -62,8 +65,31 @@ const REVISIONS_SHOWN = 5;
  */
 export async function readChange(artifact, which) {
   const change = await optional(read(path`/v1/restarts/${artifact}`, which, ANSWER_MS));
-  return change.error ? undefined : change;
+  if (change.error) return undefined;
+  const [failed] = change.failed_hosts;
+  return { ...change, isLatest: failed && !failed.output && (await isLastTouch(change)) };
 }
+
+/** @param {Change} change */
+async function isLastTouch({ artifact, restart_id: id, updated_at: at }) {
+  const [releases, newest] = await Promise.all(
+    [
+      read("/v1/releases", { artifact, limit: 1 }, ANSWER_MS),
+      read(path`/v1/restarts/${artifact}`, {}, ANSWER_MS),
+    ].map(optional),
+  );
+  const [release] = releases.items ?? [];
+  return (
+    !releases.error &&
+    !(release && ms(release.ended_at ?? release.start_at) > ms(at)) &&
+    (newest.restart_id === id || newest.follows === id || ms(newest.started_at) < ms(at))
+  );
+}
+
+/** @param {string} artifact @return {Promise<{error?: Error, scopes?: Scope[]}>} */
+const readScopes = artifact => optional(read(path`/v1/settings/${artifact}`, {}, ANSWER_MS));
+/** @param {Change[]} changes */
+const distinct = changes => [...new Map(changes.map(one => [one.restart_id, one])).values()];
 
 /** The return after a rollback comes with the change that has failed.
  * @param {string} artifact @param {{restart_id?: string, scope?: string}} which */
@@ -81,11 +107,33 @@ export async function readRecentChanges() {
     ((one.settings === "rolled_back" || (one.settings === "undo" && one.started_by === "system")) &&
       now() - ms(one.updated_at) < RECENT_MS);
   /** @type {Change[]} */
-  const chosen = (page.items ?? []).filter(isNews).slice(0, CHANGES_MAX);
-  const stories = await Promise.all(
-    chosen.map(one => readStory(one.artifact, { restart_id: one.restart_id })),
+  const recent = (page.items ?? []).filter(
+    (/** @type {Change} */ one) => one.phase !== "completed" || now() - ms(one.updated_at) < RECENT_MS,
   );
-  return { error: page.error, items: stories.flat() };
+  recent.sort((a, b) => Number(isNews(b)) - Number(isNews(a)) || ms(b.updated_at) - ms(a.updated_at));
+  // The list has one for each environment, but each scope within that has its own.
+  const artifacts = [...new Set(recent.map(one => one.artifact))].slice(0, CHANGES_MAX);
+  const stories = await Promise.all(
+    artifacts.map(async artifact => {
+      const { scopes = [] } = await readScopes(artifact);
+      const ids = [
+        ...recent.filter(one => one.artifact === artifact && isNews(one)),
+        ...scopes.filter(one => one.is_unfinished || one.history[0]?.outcome === "rolled_back"),
+      ].flatMap(one => one.restart_id ?? []);
+      return Promise.all(
+        [...new Set(ids)].slice(0, SCOPES_MAX).map(id => readStory(artifact, { restart_id: id })),
+      );
+    }),
+  );
+  return {
+    error: page.error,
+    items: distinct(
+      stories
+        .flat()
+        .filter(story => story.some(isNews))
+        .flat(),
+    ),
+  };
 }
 
 /** A host's detail ends with its output. @param {ChangedHost} host */
@@ -99,9 +147,9 @@ const hostLine = ({ host_id: name, detail, output }) => [
  * worker by now.
  * @param {Change} change
  */
-export function failedHosts({ artifact, updated_at: at, failed_hosts: [first, ...others] }) {
+export function failedHosts({ artifact, updated_at: at, isLatest, failed_hosts: [first, ...others] }) {
   if (!first) return null;
-  const asked = !first.output && now() - ms(at) < RECENT_MS && lastLines(artifact, first.host_id, true);
+  const asked = isLatest && now() - ms(at) < RECENT_MS && lastLines(artifact, first.host_id, true);
   return [
     hostLine(first),
     asked && [h("small", null, "The last lines of its previous worker:"), outputBox(asked)],
@@ -151,7 +199,7 @@ function changeRow(change, isOwnPage) {
       commands(change.remedies),
       actions(
         undo && undoSettingsButton(undo, undefined, false),
-        runs && continueButton(change, "stop"),
+        runs && (isOwnPage || change.settings !== "undo") && continueButton(change, "stop"),
         isOwnPage && change.can_resume && continueButton(change, "resume"),
       ),
     ],
@@ -199,16 +247,16 @@ function scopeCard({ scope, revision, values, history }, artifact) {
  * @param {(string | undefined)[]} environments  the labels of each
  */
 export async function settingsCards(artifact, environments) {
-  const [{ error, scopes = [] }, ...stories] = await Promise.all([
-    optional(read(path`/v1/settings/${artifact}`, {}, ANSWER_MS)),
-    ...environments.map(scope => readStory(artifact, { scope })),
-  ]);
-  /** @type {Change[]} */
-  const all = stories.flat();
-  const changes = [...new Map(all.map(one => [one.restart_id, one])).values()];
+  const asked = environments.map(scope => readStory(artifact, { scope }));
+  const { error, scopes = [] } = await readScopes(artifact);
+  const ids = scopes
+    .toSorted((a, b) => Number(b.is_unfinished) - Number(a.is_unfinished))
+    .flatMap(one => one.restart_id ?? []);
+  asked.push(...ids.slice(0, SCOPES_MAX).map(id => readStory(artifact, { restart_id: id })));
+  const changes = distinct((await Promise.all(asked)).flat());
   return [
     changes.length > 0 &&
-      card("Its last change of settings, or restart", {}, rows(changes.map(one => changeRow(one, true)))),
+      card("Its last changes of settings, and restarts", {}, rows(changes.map(one => changeRow(one, true)))),
     error
       ? card("Settings", {}, body(unread(error)))
       : scopes.length > 0 &&

@@ -23,7 +23,10 @@ class Sheet {
     this.draftKey = `draft ${principal} ${deed.draft ?? deed.path}`;
     this.draft = JSON.parse(sessionStorage[this.draftKey] ?? "{}");
     this.values = Object.fromEntries(
-      this.fields.map(field => [field.name, this.draft[field.name] ?? field.value ?? ""]),
+      this.fields.map(field => [
+        field.name,
+        (field.isForgotten ? null : this.draft[field.name]) ?? field.value ?? "",
+      ]),
     );
     this.step = null;
   }

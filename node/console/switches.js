@@ -33,10 +33,13 @@ function why(one) {
     : `It covers ${covers(one)}.`;
 }
 
-function reachText({ hosts, hosts_reached: reached, clients, clients_behind: behind }) {
+function reachText({ active, hosts, hosts_reached: reached, clients, clients_behind: behind }) {
   const share = (some, all, kind) => all > 0 && `${number(some)} of ${count(all, kind)}`;
   const shares = [share(reached, hosts, "host"), share(clients - behind, clients, "program")].filter(Boolean);
-  return shares.length > 0 ? `It has reached ${shares.join(" and ")}` : "No program or host asks for flags";
+  if (shares.length === 0) return "No program or host asks for flags";
+  return active
+    ? `It has reached ${shares.join(" and ")}`
+    : `It is known to be off by ${shares.join(" and ")}`;
 }
 
 /** Who may still lack it. */
@@ -135,7 +138,12 @@ const approve = ({ name }) =>
     done: `Kill switch ${name} is reset`,
   });
 
-export const switchRow = (one, isMain = true) =>
+/** Without a majority, the record may lack a reset. Then only a new activation makes sure. */
+const mayTurnOn = (one, isStale) => (isStale ? !one.local : !isOn(one));
+const turnOnButton = (one, kind) =>
+  button(isOn(one) ? "Turn on again…" : "Turn on…", () => turnOn(one.name), kind);
+
+export const switchRow = (one, isMain = true, isStale = false) =>
   row({
     id: one.name,
     mark: isOn(one) ? "held" : "later",
@@ -143,7 +151,7 @@ export const switchRow = (one, isMain = true) =>
     text: sentence(one),
     detail: why(one),
     at: isOn(one) && (one.local?.at ?? one.activated_at),
-    action: !isOn(one) && button("Turn on…", () => turnOn(one.name), isMain && "safer"),
+    action: mayTurnOn(one, isStale) && turnOnButton(one, isMain && "safer"),
   });
 
 export async function killSwitch(_, name) {
@@ -154,6 +162,7 @@ export async function killSwitch(_, name) {
   ]);
   const asked = now() - new Date(one.reset_asked?.at) < ASKED_HOLDS_MS ? one.reset_asked : null,
     last = one.last_reset;
+  const isStale = reach.nodes?.every(node => node.problem || node.stale);
   return [
     verdict({
       text: sentence(one),
@@ -161,7 +170,7 @@ export async function killSwitch(_, name) {
       crumbs: [h("a", { href: "#/flags" }, "Flags"), ` / ${name}`],
       detail: why(one),
       buttons: [
-        !isOn(one) && button("Turn on…", () => turnOn(name), "safer"),
+        mayTurnOn(one, isStale) && turnOnButton(one, "safer"),
         one.active && [
           asked && button("Approve the reset…", () => approve(one), "exposes"),
           button("Reset…", () => reset(one), "exposes"),

@@ -47,9 +47,13 @@ static json_t *scope_json(struct view *view, const struct settings_scope *scope,
     const struct revision_note *note = settings_find_note(&history, scope->completed);
     const struct restart_request reach = settings_find_reach(reader, scope, arena);
     const char *labels = plan_labels_join(reach.labels, reach.label_count, arena);
-    return json_pack("{s:s, s:I, s:b, s:o, s:s*, s:o}", "scope", labels != NULL ? labels : "", "revision",
-                     (json_int_t)(note != NULL ? note->number : 0), "is_unfinished",
-                     scope->pending != NULL || scope->is_unsettled, "values", values_json(&revision), "lost",
+    struct restart restart;
+    const char *restart_id =
+        settings_find_restart(reader, scope, arena, &restart) ? restart.restart_id : NULL;
+    return json_pack("{s:s, s:s*, s:I, s:b, s:o, s:s*, s:o}", "scope", labels != NULL ? labels : "",
+                     "restart_id", restart_id, "revision", (json_int_t)(note != NULL ? note->number : 0),
+                     "is_unfinished", scope->pending != NULL || scope->is_unsettled, "values",
+                     values_json(&revision), "lost",
                      settings_name_lost(view, scope, scope->completed, NULL, arena), "history",
                      history_json(reader, scope, &history, arena));
 }
@@ -198,6 +202,7 @@ static const struct schema hosts_shape = SHAPE("hosts of a scope", hosts_fields)
 static const struct field scope_fields[] = {
     SHAPE_TEXT("scope", .help = "KEY=VALUE,...; empty: all hosts"),
     SHAPE_COUNT("revision", .help = "the last completed one; 0: none"),
+    SHAPE_TEXT("restart_id", .help = "of its last change", OR_LEFT_OUT),
     SHAPE_YES_NO("is_unfinished"),
     SHAPE_LIST("values", value_shape),
     SHAPE_TEXT("lost", .help = "the secrets that this node can't decrypt", OR_LEFT_OUT),

@@ -70,7 +70,8 @@ static bool holds_here(struct request *request, struct view *view, const char *n
 }
 
 struct seen {
-    bool active; /* also when it is only here */
+    bool active;       /* also when it is only here */
+    bool is_held_here; /* this node has a local activation, or has adopted another node's word */
     bool has_forgotten_hosts;
     uint64_t earliest_ms; /* the cluster's clock shows at least this */
 };
@@ -91,7 +92,8 @@ static bool read_switch(struct request *request, const char *name, bool needs_re
         local_switches_has_adopted(server_local_switches(request->server), name, view_index(view));
     const bool exists = (name_valid(name) && kill_switch_read(view_reader(view), name, &arena, &found)) ||
                         (is_adopted && !needs_record);
-    seen->active = found.active || is_adopted || (exists && holds_here(request, view, name));
+    seen->is_held_here = is_adopted || (exists && holds_here(request, view, name));
+    seen->active = found.active || seen->is_held_here;
     seen->earliest_ms =
         amount_max(found.reset_asked_ms,
                    local_switches_cluster_ms(view_reader(view), service_request_date_ms(request->service)));
@@ -265,7 +267,7 @@ static void switch_reach(struct request *request)
     if (switch_reach_read_query(request, &error) != ERROR_OK)
         problem_error(request, &error);
     else if (read_switch(request, request_parameter(request, "name"), false, &seen))
-        switch_reach_answer(request, seen.active, seen.has_forgotten_hosts);
+        switch_reach_answer(request, seen.active, seen.is_held_here, seen.has_forgotten_hosts);
 }
 
 static void tell_active_switches(struct request *request)

@@ -17,6 +17,7 @@
 
 struct wishes {
     bool names, fleet;
+    bool proves_nothing; /* the hosts and clients of this node all count as behind */
 };
 
 static const struct wishes *wishes_of(const struct request *request)
@@ -106,12 +107,6 @@ static void ask_other_nodes(struct request *request)
 
 static void ask_hosts(struct request *request);
 
-/* A stale node's answers to its hosts and clients prove nothing, unless they included the switch. */
-static bool may_lack_switch(const json_t *answer)
-{
-    return json_object_get(answer, "stale") != NULL && !json_is_true(json_object_get(answer, "active"));
-}
-
 /* The loop's answer may have an older index than the view had. In that case the hosts are counted again. */
 static void on_hosts(struct request *request)
 {
@@ -132,7 +127,7 @@ static void on_hosts(struct request *request)
     json_object_set_new(answer, "node", json_string(status_take(request)->name));
     json_object_set_new(answer, "clients", json_integer(reach.clients));
     json_object_set_new(answer, "behind",
-                        json_integer(may_lack_switch(answer) ? reach.clients : reach.behind));
+                        json_integer(wishes_of(request)->proves_nothing ? reach.clients : reach.behind));
     if (wishes_of(request)->fleet)
         ask_other_nodes(request);
     else
@@ -143,8 +138,8 @@ static json_t *make_reach_question(struct request *request)
 {
     const bool is_active = json_is_true(json_object_get(request->json, "active"));
     return json_pack("{s:b, s:b, s:s*, s:s*}", "names", (int)wishes_of(request)->names, "all_behind",
-                     (int)may_lack_switch(request->json), "host", request_query(request, "host"), "active",
-                     is_active ? request_parameter(request, "name") : NULL);
+                     (int)wishes_of(request)->proves_nothing, "host", request_query(request, "host"),
+                     "active", is_active ? request_parameter(request, "name") : NULL);
 }
 
 /* The loop lists all hosts for only one request at a time, because many such requests in its queue would
@@ -185,13 +180,18 @@ enum error_code switch_reach_read_query(struct request *request, struct error *e
     return ERROR_OK;
 }
 
-void switch_reach_answer(struct request *request, bool is_active, bool has_forgotten_hosts)
+void switch_reach_answer(struct request *request, bool is_active, bool is_held_here, bool has_forgotten_hosts)
 {
     request->json = json_pack("{s:s, s:b, s:I}", "name", request_parameter(request, "name"), "active",
                               (int)is_active, "index", (json_int_t)request->answer.index);
     const struct service_status *node = status_take(request);
     if (node->freshness != NODE_CURRENT)
         json_object_set_new(request->json, "stale", json_string(node->stale_reason));
+    /* An activation in a stale node's record may have been reset since, and hosts that know that ignore it. */
+    struct wishes *wishes = arena_new(&request->arena, sizeof *wishes);
+    *wishes = *wishes_of(request);
+    wishes->proves_nothing = node->freshness != NODE_CURRENT && !is_held_here;
+    request->parsed = wishes;
     if (has_forgotten_hosts)
         json_object_set_new(request->json, "has_forgotten_hosts", json_true());
     ask_hosts(request);

@@ -8,6 +8,7 @@ from console.test_console import enter, get
 from console.test_console_conditions import assert_same_remedies
 from harness import main, wait_for
 from outages import FLAG, SWITCH
+from redis_shop import environment_of
 from rollout.test_monitor_hosts import visitors
 from rollout.test_release import release, versions
 from rollout.test_why import add_person
@@ -82,9 +83,11 @@ def test_flags_belong_to_an_environment():
     with staging.site(count=1) as site, Browser() as browser:
         site.run("flags", "define", LIMIT, "integer", "--default", "10", "--safe", "0")
         site.run("flags", "set", f"{LIMIT}=20", *PROD)
+        enter(browser, site.cluster.nodes[0], f"flag/{LIMIT}@staging")
+        browser.sees("Undo in prod…")
+        assert not browser.find("Undo in staging…") and not browser.find("Undo the last change…"), "staging only follows"
         site.run("flags", "set", f"{LIMIT}=99", *STAGING)
         wait_limits(site, 20, 99)
-        enter(browser, site.cluster.nodes[0])
         the_last_change_is_undone_where_it_was_made(browser, site)
         a_change_goes_to_the_chosen_environment(browser, site)
 
@@ -119,10 +122,49 @@ def test_a_staged_change_goes_by_its_flag():
         browser.tap("The change of flag", "was paused")
         browser.verdict("is paused")
         browser.go(f"flag/{FLAG}", "a change to true is under way")
+        site.run("flags", "set", f"{FLAG}=true", *PROD)
+        browser.sees("In prod it is true")
         browser.tap("Undo the last change…")
+        browser.sheet("Undo it in prod of ")
+        browser.type("reason", "that one is newer\n")
+        wait_values(site.prod, False)
+        assert staging.values(site.staging) == [True]
+        browser.tap("Close")
+        browser.tap("Undo in staging…")
         browser.type("reason", "enough\n")
         wait_values(site.staging, False)
         assert staging.values(site.prod) == [False] and not (faults := browser.faults()), faults
+
+
+def test_each_scope_shows_its_own_change_of_settings():
+    with staging.site() as site, Browser() as browser, contextlib.ExitStack() as stack:
+        for port in site.prod.ports:
+            stack.enter_context(visitors(port))
+        scopes = "env=prod,shard=a", "env=prod,shard=b"
+        for number, scope in enumerate(scopes):
+            site.run("fleet", "label", f"prod-{number}", scope)
+            site.run("settings", "set", "shop", "--labels", scope, "POOL=7", "--prove", "5m", "--wait", "1s", code=11)
+        wait_for("both changes", lambda: [environment_of(host).get("POOL") for host in site.prod.hosts] == ["7", "7"])
+        enter(browser, site.cluster.nodes[0])
+        for place in "artifact/shop", "":
+            for scope in scopes:
+                browser.go(place, f"The change of settings of shop for {scope} is on its way")
+        browser.tap("Undo the settings…", scopes[1])
+        browser.type("reason", "too many\n")
+        wait_for("one undo", lambda: [environment_of(host).get("POOL") for host in site.prod.hosts] == ["7", None])
+        assert not (faults := browser.faults()), faults
+
+
+def test_a_release_to_all_environments_says_so():
+    with staging.site(count=1) as site, Browser() as browser, contextlib.ExitStack() as stack:
+        for port in site.prod.ports + site.staging.ports:
+            stack.enter_context(visitors(port))
+        release(site.cluster, site.prod.pack("2"), "--all-hosts", "--wait")
+        enter(browser, site.cluster.nodes[0])
+        browser.tap("Roll back 2 in all environments…", "env=staging")
+        browser.tap("Roll back 2 hosts in all environments of")
+        wait_for("version 1 everywhere", lambda: versions([*site.prod.hosts, *site.staging.hosts], "shop") == ["1", "1"])
+        assert not (faults := browser.faults()), faults
 
 
 def test_a_release_belongs_to_an_environment():

@@ -21,6 +21,10 @@ def two_people_reset_it(browser, site):
     browser.tap("Close")
     browser.go(f"switch/{SWITCH}", "Who knows")
     browser.tap("Reset…")
+    two_people_confirm(browser, site)
+
+
+def two_people_confirm(browser, site):
     browser.type("reason", "mended")
     browser.type("root_cause", "a leak\n")
     browser.sheet("It waits for a second person")
@@ -70,6 +74,30 @@ def test_a_switch_is_counted_over_the_fleet():
             node.start()
         wait_for("the warning to end with the record", lambda: "not on record" not in browser.text("dialog"))
         assert get(site.cluster, f"/v1/kill-switches/{SWITCH}")["active"] and not (faults := browser.faults()), faults
+
+
+def test_a_node_that_has_missed_a_reset_vouches_for_no_host():
+    with staging.site(nodes=3, count=1) as site, Browser() as browser:
+        *others, late = site.cluster.nodes
+        site.run("flags", "set", f"{FLAG}=true", *staging.PROD)
+        site.run("kill-switch", "activate", SWITCH)
+        site.cluster.wait_equal()
+        late.kill()
+        enter(browser, others[0], f"switch/{SWITCH}")
+        browser.tap("Reset…")
+        two_people_confirm(browser, site)
+        for node in others:
+            node.kill()
+        late.start()
+        enter(browser, late, f"switch/{SWITCH}")
+        wait_for("both hosts at that node",
+                 lambda: late.ask("GET", f"/v1/kill-switches/{SWITCH}/reach").json().get("hosts") == 2)
+        browser.sees("Not confirmed yet: ")
+        assert "It has reached 0 of 2 hosts" in browser.text() and values(site.prod) + values(site.staging) == [True] * 2
+        browser.tap("Turn on again…")
+        browser.type("reason", "errors\n")
+        wait_values(site.prod, False)
+        browser.sheet("It has reached 2 of 2 hosts")
 
 
 def test_leadership_is_handed_to_a_chosen_node_during_an_incident():

@@ -39,7 +39,7 @@ function reachText({ active, hosts, hosts_reached: reached, clients, clients_beh
   if (shares.length === 0) return "No program or host asks for flags";
   return active
     ? `It has reached ${shares.join(" and ")}`
-    : `It is known to be off by ${shares.join(" and ")}`;
+    : `It is off for ${shares.join(" and ")}`;
 }
 
 /** Who may still lack it. */

@@ -1,6 +1,7 @@
 #include "node/fleet/reach_question.h"
 
 #include <jansson.h>
+#include <string.h>
 
 #include "node/client/canvass.h"
 #include "node/requests/operation.h"
@@ -46,6 +47,17 @@ static void on_answer(void *context, uint32_t place, const struct canvass_answer
     answer_if_done(context);
 }
 
+/* The order of /v1/ha/status. @param last  NULL for the first */
+static const struct member_row *find_next_by_name(const struct members *all, const struct member_row *last)
+{
+    const struct member_row *next = NULL;
+    for (const struct member_row *row = NULL; (row = members_next(all, row)) != NULL;)
+        if ((last == NULL || strcmp(row->name, last->name) > 0) &&
+            (next == NULL || strcmp(row->name, next->name) < 0))
+            next = row;
+    return next;
+}
+
 void reach_question_run(struct operation *operation)
 {
     struct service *service = operation->service;
@@ -60,10 +72,8 @@ void reach_question_run(struct operation *operation)
     canvass_init(&self->canvass, on_answer, operation);
     self->rows = json_array();
     operation->end = end_question;
-    for (uint32_t i = 0; i < service->now.member_count; i++) { /* in the order of /v1/ha/status */
-        const struct member_row *member = members_find(&service->members, service->now.members[i].node_id);
-        if (member == NULL || member->removed)
-            continue;
+    for (const struct member_row *member = NULL;
+         (member = find_next_by_name(&service->members, member)) != NULL;) {
         const uint32_t place = (uint32_t)json_array_size(self->rows);
         const struct client_request request = {
             .base = member->url, .path = path, .answer_bytes_max = ANSWER_BYTES_MAX, .timeout_ms = NODE_MS};

@@ -676,6 +676,8 @@ def use_one_service(judge):
     ask, reason = judge.ask, {"reason": "r"}
     sample = {"process": "p", "seq": 1, "version": "1", "probe_ok": True}
     report = {"agent_version": "0.8.0", "incarnation": "a", "artifacts": [{"name": "jobs", "version": "1", "sample": sample}]}
+    answer = ask("POST", "/v1/hosts/runner/sync?wait=0s", {"agent_version": "0.8.0"}, 200).json()
+    report["seen"] = {name: answer[name] for name in ("cluster_id", "generation", "index")}
     for host, action, body in ("runner", "runs/jobs", {"command": "manage", **reason}), ("idler", "stop/jobs", reason):
         wait_for(f"{action} on {host}", lambda: ask("POST", f"/v1/hosts/{host}/sync?wait=0s", report, 200)
                  and ask("POST", f"/v1/hosts/{host}/{action}", body).status < 300)

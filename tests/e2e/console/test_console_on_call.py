@@ -82,7 +82,7 @@ def test_a_node_that_has_missed_a_reset_vouches_for_no_host():
         site.run("flags", "set", f"{FLAG}=true", *staging.PROD)
         site.run("kill-switch", "activate", SWITCH)
         site.cluster.wait_equal()
-        late.kill()
+        late.stop()  # after a crash, it might not know that the activation was committed
         enter(browser, others[0], f"switch/{SWITCH}")
         browser.tap("Reset…")
         two_people_confirm(browser, site)
@@ -93,7 +93,8 @@ def test_a_node_that_has_missed_a_reset_vouches_for_no_host():
         wait_for("both hosts at that node",
                  lambda: late.ask("GET", f"/v1/kill-switches/{SWITCH}/reach").json().get("hosts") == 2)
         browser.sees("Not confirmed yet: ")
-        assert "It has reached 0 of 2 hosts" in browser.text() and values(site.prod) + values(site.staging) == [True] * 2
+        browser.sees("It has reached 0 of 2 hosts")
+        assert (held := values(site.prod) + values(site.staging)) == [True] * 2, held
         browser.tap("Turn on again…")
         browser.type("reason", "errors\n")
         wait_values(site.prod, False)

@@ -22,9 +22,11 @@
 static _Atomic unsigned memory_percent = 100;
 
 /* For each first two bytes of a key the memtable remembers where it last inserted, and looks there first.
- * The log's entries and most keys of the state follow the last one of their kind; without this, applying took half as long again,
+ * Most keys of the state follow the last one of their kind; without this, applying took half as long again,
  * or batches had to be sorted. The C interface has no function for it; a RocksDB that doesn't know it is
- * slower. */
+ * slower.
+ *
+ * Not for a store that deletes ranges, as the log does: RocksDB 7 uses the same hint for its list of those, and corrupts both. */
 static void insert_by_prefix(rocksdb_options_t *options)
 {
     char *text = NULL;
@@ -104,9 +106,9 @@ rocksdb_options_t *kv_options_make(const struct kv_options *wanted)
         /* Ten bits a key. It is cleared in new memory while writers wait for the next memtable. */
         rocksdb_options_set_memtable_prefix_bloom_size_ratio(options, 0.005);
         rocksdb_options_set_memtable_whole_key_filtering(options, 1);
+        insert_by_prefix(options);
         levels_plan(options);
     }
-    insert_by_prefix(options);
     rocksdb_options_set_bytes_per_sync(options, WRITE_OUT_BYTES);
     rocksdb_options_set_max_background_jobs(options, 2);
     rocksdb_options_set_avoid_unnecessary_blocking_io(options, 1); /* a reader doesn't remove old files */

@@ -269,6 +269,29 @@ static void flip_in_middle(struct fixture *f, bool last)
     close(fd);
 }
 
+/* As the log does: it appends, and deletes its oldest entries while they are still in memory. */
+static void ranges_are_deleted_between_appends(void **state)
+{
+    struct fixture *f = *state;
+    char key[16], limit[16];
+    open_store(f, &with_wal);
+    for (unsigned i = 0; i < 2000; i++) {
+        snprintf(key, sizeof key, "k%04u", i);
+        put(f, key, key, plain);
+        if (i % 20 != 19)
+            continue;
+        struct kv_batch *batch = kv_batch_new();
+        snprintf(limit, sizeof limit, "k%04u", i - 9);
+        kv_batch_delete_range(batch, span_text("k0000"), span_text(limit));
+        assert_int_equal(kv_write(f->kv, batch, plain, &f->error), ERROR_OK);
+        kv_batch_free(batch);
+    }
+    for (unsigned i = 0; i < 2000; i++) {
+        snprintf(key, sizeof key, "k%04u", i);
+        assert_value(f, NULL, key, i < 1990 ? NULL : key);
+    }
+}
+
 static void delete_first_keys(struct fixture *f)
 {
     struct kv_batch *batch = kv_batch_new();
@@ -608,6 +631,7 @@ int main(int count, char **arguments)
         KV_TEST(killed_process_keeps_what_was_reported),
         KV_TEST(rests_of_killed_processes_are_removed),
         KV_TEST(full_disk_loses_nothing_taken),
+        KV_TEST(ranges_are_deleted_between_appends),
         KV_TEST(flipped_bit_is_found),
         KV_TEST(walk_into_damaged_table_fails),
         KV_TEST(each_store_has_its_threads),

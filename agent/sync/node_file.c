@@ -38,7 +38,7 @@ void node_file_write(const struct edge_settings *settings, const struct sync_ans
 void node_file_recall(const struct edge_settings *settings, struct sync_state *state)
 {
     char path[PATH_TEXT_BYTES], head[HEAD_BYTES], *rest = NULL;
-    const char *lines[1 + NODES_MAX];
+    const char *lines[1 + NODES_MAX] = {0};
     struct error error = {0};
     size_t count = 0;
     path_join(path, settings->state_dir, "nodes");

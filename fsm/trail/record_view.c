@@ -8,7 +8,8 @@
 const char *view_name_staged_flags(struct view *view, const char *plan_id, struct arena *arena)
 {
     struct plan plan;
-    if (!name_valid(plan_id) || strncmp(plan_id, STAGED_PLAN_ID, strlen(STAGED_PLAN_ID)) != 0)
+    if (plan_id == NULL || !name_valid(plan_id) ||
+        strncmp(plan_id, STAGED_PLAN_ID, strlen(STAGED_PLAN_ID)) != 0)
         return NULL;
     SCOPED_ARENA(one, PLAN_ARENA_BYTES);
     return plan_read_alone(view_reader(view), plan_id, &one, &plan) && plan_stages_flags(&plan)

@@ -249,8 +249,8 @@ function scopeCard({ scope, revision, values, history }, artifact) {
 export async function settingsCards(artifact, environments) {
   const asked = environments.map(scope => readStory(artifact, { scope }));
   const { error, scopes = [] } = await readScopes(artifact);
-  const ids = scopes
-    .toSorted((a, b) => Number(b.is_unfinished) - Number(a.is_unfinished))
+  const ids = [...scopes]
+    .sort((a, b) => Number(b.is_unfinished) - Number(a.is_unfinished))
     .flatMap(one => one.restart_id ?? []);
   asked.push(...ids.slice(0, SCOPES_MAX).map(id => readStory(artifact, { restart_id: id })));
   const changes = distinct((await Promise.all(asked)).flat());

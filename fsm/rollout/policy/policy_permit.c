@@ -322,7 +322,7 @@ static uint64_t find_restart_pace(struct reader reader, const struct policy_rule
     const struct plan_guard_spec spec = {.max_parallel = most != NULL ? most->settings.guard.max_parallel : 0,
                                          .is_pace_capped = rules->minimums[POLICY_TENTH] != NULL};
     const char *plan_ids[PLAN_STARTED_MAX];
-    struct plan plan;
+    struct plan plan = {0};
     bool is_found = false;
     SCOPED_ARENA(arena, PLAN_LINEUP_BYTES);
     const uint32_t count = plan_started(reader, request->artifact, &arena, PLAN_STARTED_MAX, plan_ids);

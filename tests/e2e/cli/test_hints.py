@@ -58,7 +58,7 @@ def publish(env: dict[str, str], version: str) -> None:
 # The command that meets a refusal, where it isn't one about a plan.
 PROVOKED_BY = {"preview_stale": "rollback execute rollout_plan web-1", "not_orchestrated": "rollback execute rollout_plan web-1",
                "version_mismatch": "flags unset PROMPT_MODE", "restart_phase": "fleet restarts stop web",
-               "approver_is_actor": "kill-switch approve DISABLE_NEW"}
+               "approver_is_actor": "kill-switch reset DISABLE_NEW --approver me --root-cause bug"}
 # What these ask for isn't there in a healthy cluster of one node. It is the node that says so: the line itself is right.
 REFUSED_HERE = ("cluster failover", "cluster members remove", "cluster upgrade finish", "kill-switch reset", "access ", "whoami",
                 "kill-switch approve DISABLE_NEW",

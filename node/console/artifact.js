@@ -9,13 +9,13 @@ import {
   environmentsOf,
   evidence,
   isSick,
-  offersSame,
   planFails,
   readService,
   remedy,
   serviceCause,
   serviceMark,
   serviceSentence,
+  speaksFor,
 } from "./service.js";
 import { settingsCards } from "./settings.js";
 import { sheet } from "./sheet.js";
@@ -216,7 +216,7 @@ export async function artifact({ all }, name) {
       (first.scope && item.artifact === name && item.id.startsWith("rollout/")),
   );
   const lacksButton = item =>
-    item.id.startsWith("rollout/") && !environmentsOf(service).some(one => offersSame(one, item));
+    item.id.startsWith("rollout/") && !environmentsOf(service).some(one => speaksFor(one, item));
   return [
     h(
       "div",

@@ -10,13 +10,13 @@ import { planOf } from "./remedies.js";
 import {
   evidence,
   isSick,
-  offersSame,
   readServices,
   remedy,
   serviceCause,
   serviceMark,
   serviceRow,
   serviceSentence,
+  speaksFor,
 } from "./service.js";
 import { changesCard, readRecentChanges } from "./settings.js";
 import { sentence, stairs } from "./stairs.js";
@@ -104,7 +104,7 @@ async function verdictCard(attention, services, open) {
     );
   const worst = !sick && counts.harm > 0 && items[0],
     rest = services.items.filter(service => service !== sick);
-  const isToldAbove = item => sick && offersSame(sick, item);
+  const isToldAbove = item => sick && speaksFor(sick, item);
   const others = items
     .filter(item => item !== worst)
     .map(item => (item.suspects === sick?.suspect?.text ? { ...item, suspects: null } : item));

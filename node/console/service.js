@@ -175,16 +175,14 @@ export function remedy(service) {
 }
 
 /**
- * Is the button of this condition the service's own?
+ * A service has one button. So its conditions have none if it advises a change, or if no change is to blame.
  * @param {Service} service
  * @param {import("./conditions.js").Condition} item
  */
-export function offersSame({ artifact, next, undo_settings: undo }, item) {
-  if (item.undo_flag) return next?.action === "undo_flag" && next.target === item.undo_flag;
-  if (item.undo_settings) return JSON.stringify(undo) === JSON.stringify(item.undo_settings);
-  return (
-    item.artifact === artifact && next?.action === "undo_release" && item.id === `rollout/${next.target}`
-  );
+export function speaksFor(service, item) {
+  const plans = [service.release, ...service.versions].map(one => `rollout/${one?.plan_id}`);
+  const isElsewhere = service.scope && item.id.startsWith("rollout/") && !plans.includes(item.id);
+  return item.artifact === service.artifact && !isElsewhere && (service.shared_cause || remedy(service));
 }
 
 /** @param {Service} service @param {string} why */

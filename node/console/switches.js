@@ -37,9 +37,7 @@ function reachText({ active, hosts, hosts_reached: reached, clients, clients_beh
   const share = (some, all, kind) => all > 0 && `${number(some)} of ${count(all, kind)}`;
   const shares = [share(reached, hosts, "host"), share(clients - behind, clients, "program")].filter(Boolean);
   if (shares.length === 0) return "No program or host asks for flags";
-  return active
-    ? `It has reached ${shares.join(" and ")}`
-    : `It is off for ${shares.join(" and ")}`;
+  return active ? `It has reached ${shares.join(" and ")}` : `It is off for ${shares.join(" and ")}`;
 }
 
 /** Who may still lack it. */

@@ -33,7 +33,7 @@ COMMAND = re.compile(r"^\s*(\$ )?(autonomy|autonomyd|curl|jq|tools/\w+|docs/exam
 
 
 # With encryption a node is invited instead (test_security.py), and a host needs a token of its own (test_hosts.py).
-PLAIN = {"docs/edge.md", "docs/runbooks/replace-node.md", "docs/runbooks/host.md"}
+PLAIN = {"docs/edge.md", "docs/one-off.md", "docs/runbooks/replace-node.md", "docs/runbooks/host.md"}
 
 # For pages whose reader already has a running agent.
 GIVEN_AGENT = """given_agent() {
@@ -63,6 +63,26 @@ END
     as_admin autonomy release checkout-2.4.0.tar.gz --prove 1s
 }
 reader_sees() { timeout 60 sh -c "until jq -e '.value == $1' web-1/artifacts/checkout/data/seen; do sleep 0.2; done"; }
+"""
+# A host in production with two services. One has a command, which ends at once only for `migrate`.
+GIVEN_SHOP = r"""given_shop() {
+    printf 'name: web-1\nurls: [%s]\nstate_dir: %s\nlabels: {env: prod}\n' "$AUTONOMY_ORCHESTRATOR_URL" "$PWD/web-1" >web-1.yaml
+    given_token web-1
+    given_agent web-1.yaml
+    trap 'edgectl --socket web-1/ctl.sock uninstall --all' EXIT
+    for name in shop shop-jobs; do
+        mkdir $name
+        printf '#!/bin/sh\n[ "$1" = migrate ] || { echo working; exec sleep 600; }\n' >$name/serve
+        chmod +x $name/serve
+        printf 'name: %s\nversion: "1"\nworker: {command: [./serve]}\ncommands: {manage: [./serve, "..."]}\n' $name >$name/artifact.yaml
+        autonomy artifact build $name
+        as_admin autonomy release $name-1.tar.gz --prove 1s
+    done
+}
+given_long_command() {
+    autonomy run shop manage --labels env=prod --reason test -- backfill &
+    timeout 60 sh -c 'until grep -qs . web-1/artifacts/shop/one-off/log; do sleep 0.2; done'
+}
 """
 # With security on, their reader has only the roles that the page's block for an admin assigns.
 WITH_ROLES = (ROOT / "docs/flags.md", ROOT / "docs/plans.md")
@@ -123,7 +143,7 @@ def run_document(path, secure=SECURE):
             assign_printed_roles(cluster, path.read_text())
         env = dict(os.environ, PATH=f"{BIN}:{os.environ['PATH']}", ASAN_OPTIONS="detect_leaks=1", AUTONOMY_TIMEOUT="30s",
                    ADMIN_TOKEN=cluster.security.admin if secure else "", FLAGS_AT=f"127.0.0.1:{free_port()}", **cli_env(cluster))
-        text = curl_with_token(cluster, cli_env(cluster)) + GIVEN_AGENT + GIVEN_READER + "\n".join(script)
+        text = curl_with_token(cluster, cli_env(cluster)) + GIVEN_AGENT + GIVEN_READER + GIVEN_SHOP + "\n".join(script)
         if path.parent.name == "runbooks":
             text = in_a_checkout(text, cluster.nodes[0].data)
         (cluster.folder / "docs").symlink_to(ROOT / "docs")  # for the examples

@@ -21,6 +21,7 @@ import npm
 from harness import wait_for
 
 LOOPBACK = "http://127.0.0.1:"
+PROVIDER = pathlib.Path(__file__).with_name("issuer.mjs")
 
 
 def base64url(data: bytes) -> str:
@@ -80,7 +81,7 @@ class Provider:
     def __init__(self, folder: pathlib.Path, port: int, *consoles: str) -> None:
         self.port, self.url, self.consoles = port, f"{LOOPBACK}{port}", consoles
         self.log, self.hold, self.fail_once = folder / "issuer.log", folder / "hold-userinfo", folder / "fail-once"
-        self.script = npm.script("issuer.mjs")
+        self.script = npm.script(PROVIDER)
         self.process: subprocess.Popen[bytes] | None = None
 
     def start(self) -> None:
@@ -125,4 +126,4 @@ class Provider:
 
 
 if __name__ == "__main__":
-    os.execlp("node", "node", npm.script("issuer.mjs"), "9000", "https://127.0.0.1:7101/console/")
+    os.execlp("node", "node", npm.script(PROVIDER), "9000", "https://127.0.0.1:7101/console/")

@@ -29,9 +29,9 @@ def node_modules() -> pathlib.Path:
     return FOLDER / "node_modules"
 
 
-def script(name: str) -> pathlib.Path:
-    """A script of this folder, put beside the clients in one step: another test may be starting it right now."""
-    path = node_modules().with_name(name)
+def script(source: pathlib.Path) -> pathlib.Path:
+    """A copy of the script, put beside the clients in one step: another test may be starting it right now."""
+    path = node_modules().with_name(source.name)
     fresh = path.with_suffix(f".{os.getpid()}")
-    shutil.copy(pathlib.Path(__file__).with_name(name), fresh)
+    shutil.copy(source, fresh)
     return fresh.replace(path)

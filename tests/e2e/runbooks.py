@@ -9,7 +9,7 @@ import shlex
 import struct
 
 from harness import ROOT, wait_for
-from machine import Machine
+from package.machine import Machine
 
 USER = "oncall"
 HOME = f"/home/{USER}"

@@ -10,9 +10,9 @@ from edge import Archive
 from harness import BIN, PEOPLE, Cluster, cli, cli_env, wait_for
 from issuer import Signer
 from released import ask, keep
-from released_hosts import end_hosts
-from released_secure import (CLIENT_ID, CLIENT_SECRET, ENVIRONMENTS, HOOK_PATH, HOOK_SECRET, OUTSIDE_URL, ROUTING_KEY, SECRETS, Hosts, Outside,
-                             pack_agent, sign_in, wait_secrets)
+from upgrade.released_hosts import end_hosts
+from upgrade.released_secure import (CLIENT_ID, CLIENT_SECRET, ENVIRONMENTS, HOOK_PATH, HOOK_SECRET, OUTSIDE_URL, ROUTING_KEY, SECRETS, Hosts,
+                                     Outside, pack_agent, sign_in, wait_secrets)
 from fleet.test_agent_upgrades import build_of
 
 ROLES = {"operator": ["operator"], "viewer": ["viewer"], "client": ["client"], "roleless": [], "revoked": ["admin"],

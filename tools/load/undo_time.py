@@ -3,7 +3,7 @@ import concurrent.futures
 import time
 
 from harness import wait_for
-from two_sides import count_failures, shop
+from agent.two_sides import count_failures, shop
 
 START_MS = 5000
 

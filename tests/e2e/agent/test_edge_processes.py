@@ -12,7 +12,7 @@ from typing import Any
 
 from edge import Archive, Host, edgectl, fleet, get, manifest
 from harness import BIN, Skip, main, wait_for
-from machine import cgroup_home
+from package.machine import cgroup_home
 from network import free_port
 from released import last_released, releases
 from agent.test_edge_faults import restart

@@ -13,7 +13,7 @@ import threading
 
 from edge import Archive, ControlPlane, Host, add_file, edgectl, fleet, manifest
 from harness import Cluster, cli, cli_env, main, wait_for
-from own_mounts import enter_own_mounts, tmpfs
+from agent.own_mounts import enter_own_mounts, tmpfs
 from agent.test_edge_fleet import enrol
 
 MIB = 1 << 20

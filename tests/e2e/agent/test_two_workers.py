@@ -5,7 +5,7 @@ import signal
 
 from edge import edgectl, has_ended, steady
 from harness import main, wait_for
-from two_sides import COMPARE, count_failures, list_versions, shop
+from agent.two_sides import COMPARE, count_failures, list_versions, shop
 
 
 def release_and_undo(kind, server):

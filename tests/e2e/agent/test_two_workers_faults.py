@@ -5,7 +5,7 @@ import socket
 
 from edge import edgectl
 from harness import main, wait_for
-from two_sides import COMPARE, count_failures, list_versions, shop
+from agent.two_sides import COMPARE, count_failures, list_versions, shop
 
 
 def slow(name, *command):

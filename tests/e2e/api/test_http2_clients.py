@@ -4,7 +4,7 @@ import pathlib
 import shutil
 import subprocess
 
-from browser import Browser
+from console.browser import Browser
 from harness import Skip, main
 from network import free_port
 from api.test_http2 import FLAG, check_polls_and_events, header_options, one_node

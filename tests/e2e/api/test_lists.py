@@ -4,7 +4,7 @@ import json
 import re
 import subprocess
 
-from browser import Browser
+from console.browser import Browser
 from harness import Cluster, cli, cli_env, main, wait_for
 from hosts import Fleet
 from live_files import text_of

@@ -1,6 +1,7 @@
 """`autonomy mcp` on a real cluster, used by the official clients of the Model Context Protocol, and by scripts."""
 import json
 import os
+import pathlib
 import shutil
 import subprocess
 
@@ -61,7 +62,7 @@ def test_official_clients() -> None:
     """The client that says `initialize` and the one that doesn't read, preview, execute, and execute once only."""
     if not shutil.which("node"):
         raise Skip("NOT CHECKED: no node for the official clients; tools/test installs it")
-    script = npm.script("mcp_client.mjs")
+    script = npm.script(pathlib.Path(__file__).with_name("mcp_client.mjs"))
     with Cluster() as cluster:
         env = cli_env(cluster, **PATIENT)
         for kind in ("older", "newer"):

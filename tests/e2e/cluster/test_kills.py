@@ -1,5 +1,5 @@
 """Nothing acknowledged is lost, nothing refused happens: kill -9 of the leader, and of all three nodes at once."""
-import kills
+from cluster import kills
 from harness import main
 
 

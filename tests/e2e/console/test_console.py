@@ -6,7 +6,7 @@ import re
 import signal
 from typing import Any
 
-from browser import Browser
+from console.browser import Browser
 from harness import ROOT, Cluster, Node, in_parallel, main, wait_for
 from live_files import text_of
 from hosts import Fleet, Host

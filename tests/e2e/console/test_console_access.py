@@ -1,7 +1,7 @@
 """The console with security on: tokens, tabs and roles; at tls.listen, and behind nginx."""
 import subprocess
 
-from browser import Browser
+from console.browser import Browser
 from harness import Cluster, Skip, main, wait_for
 from hosts import Fleet
 from network import free_port

@@ -8,7 +8,7 @@ import threading
 
 import outages
 import redis_shop
-from browser import Browser
+from console.browser import Browser
 from console.test_console import enter, get
 from fleet import test_agent_upgrades
 from fleet.test_settings import crash_until_it_returns

@@ -10,7 +10,7 @@ import tempfile
 import threading
 from typing import Any
 
-from browser import Browser
+from console.browser import Browser
 from harness import PRESET, ROOT, main, wait_for
 from network import free_base_port
 

@@ -3,7 +3,7 @@ import contextlib
 import re
 
 import staging
-from browser import Browser
+from console.browser import Browser
 from console.test_console import enter, get
 from console.test_console_conditions import assert_same_remedies
 from harness import main, wait_for

@@ -5,7 +5,7 @@
 import os
 import statistics
 
-from browser import Browser
+from console.browser import Browser
 from harness import Cluster, in_parallel, main
 from hosts import Host
 from console.test_console import change, enter, publish

@@ -1,6 +1,6 @@
 """In each incident of outages.py the console shows the cause, and its one filled button does the right thing."""
 import outages
-from browser import Browser
+from console.browser import Browser
 from console.test_console import enter
 from harness import ROOT, main, wait_for
 from rollout.test_release import run, versions

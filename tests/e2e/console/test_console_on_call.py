@@ -2,7 +2,7 @@
 import json
 
 import staging
-from browser import Browser
+from console.browser import Browser
 from console.test_console import NOTE_REQUESTS, change, enter, get
 from harness import LEAD, Cluster, cli, cli_env, main, wait_for
 from outages import FLAG, SWITCH

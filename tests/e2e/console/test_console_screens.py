@@ -1,7 +1,7 @@
 """The console's pages for artifacts, hosts, flags, the record and the cluster, and what becomes of typed text."""
 import re
 
-from browser import Browser
+from console.browser import Browser
 from console.test_console import block, change, enter, get, publish, records
 from harness import Cluster, main, wait_for
 from hosts import Fleet

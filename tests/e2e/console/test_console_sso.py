@@ -2,7 +2,7 @@
 import lemonldap
 from access.test_sso import ask
 from api.test_proxy import NAME, Site, printed, proxy
-from browser import Browser
+from console.browser import Browser
 from console.test_console import change, records
 from harness import Cluster, main, wait_for
 from issuer import Provider

@@ -1,6 +1,7 @@
 """Flags as people write and type them and as programs ask for them; commands say what programs really get."""
 import json
 import os
+import pathlib
 import shlex
 import subprocess
 import urllib.parse
@@ -132,7 +133,7 @@ def test_typed_words_get_the_flags_types() -> None:
 
 def test_without_a_quorum_commands_say_what_programs_get() -> None:
     """The official MCP client previews and activates; a refused command names the line that works; lists agree with evaluations."""
-    script = npm.script("mcp_no_quorum.mjs")
+    script = npm.script(pathlib.Path(__file__).with_name("mcp_no_quorum.mjs"))
     with cluster_and_host(3, slice(2, 3)) as (cluster, host):
         node = cluster.nodes[2]
         define(cluster, {"flags": {"pay": {**ON, "safe": "off"}, "cart": {**ON, "safe": "off"}}})

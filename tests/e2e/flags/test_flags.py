@@ -67,7 +67,7 @@ class Programs:
     """A process with OpenFeature's own clients."""
 
     def __init__(self, cluster: Cluster, authorities: pathlib.Path | None = None) -> None:
-        script = npm.script("ofrep.mjs")
+        script = npm.script(pathlib.Path(__file__).with_name("ofrep.mjs"))
         self.cluster = cluster
         env = {**os.environ, **({"NODE_EXTRA_CA_CERTS": str(authorities or cluster.security.authority)} if cluster.security else {})}
         self.process = subprocess.Popen(["node", script], env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)

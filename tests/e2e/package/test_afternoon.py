@@ -10,8 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 from examples import example_files
 from harness import main, wait_for
 from live_files import text_of
-from machine import Base, Machine, connect
-from released_packages import current_package
+from package.machine import Base, Machine, connect
+from package.released_packages import current_package
 
 HOSTS = 20
 

@@ -22,8 +22,8 @@ from typing import Any
 
 from examples import check_tutorial, tutorial_script
 from harness import ROOT, Skip, main, wait_for
-from machine import CACHE, NO_SYSTEMD, Machine, connect, fetch, fetched, mirror, need, place
-from pods import configure_podman
+from package.machine import CACHE, NO_SYSTEMD, Machine, connect, fetch, fetched, mirror, need, place
+from package.pods import configure_podman
 
 CONFIG = "/etc/autonomy/autonomyd.yaml"
 OUTSIDE = "/run/outside"  # the network of this test

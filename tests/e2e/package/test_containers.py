@@ -13,8 +13,8 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 from harness import ROOT, main, wait_for
-from manifests import kubernetes_object, parse
-from pods import NAMESPACE, Client, Compose, StatefulSet, isolate, run
+from package.manifests import kubernetes_object, parse
+from package.pods import NAMESPACE, Client, Compose, StatefulSet, isolate, run
 
 FIRST = ["autonomy-0", "autonomy-1", "autonomy-2"]
 GAP_S = 0.5  # between two writes, during a rolling restart

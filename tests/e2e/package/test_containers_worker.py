@@ -8,8 +8,8 @@ import re
 import shutil
 
 from harness import ROOT, main, wait_for
-from machine import Base, Machine
-from manifests import EXAMPLES
+from package.machine import Base, Machine
+from package.manifests import EXAMPLES
 from package.test_edge_package import CONFIG, build
 
 PACKAGES = ("podman", "runc", "uidmap", "docker-registry", "busybox-static")

@@ -3,7 +3,7 @@ import re
 import subprocess
 
 from harness import ROOT, Skip, main
-from machine import need
+from package.machine import need
 from package.test_clean_machine import follow_the_readme
 
 HTTP = (r"^unit/(base/httpd|node/http|agent/serve)/|^fuzz/(httpd|http2|route|tls)$|"

@@ -8,9 +8,9 @@ import shutil
 
 from edge import Archive, manifest
 from harness import PEOPLE, Cluster, cli, cli_env, main, wait_for
-from machine import Base, Machine
+from package.machine import Base, Machine
 from released import releases
-from released_packages import AGENT, current_package, install_unattended, released_package
+from package.released_packages import AGENT, current_package, install_unattended, released_package
 
 CONFIG, TOKEN = "/etc/autonomy/edged.yaml", "/etc/autonomy/edged.token"
 

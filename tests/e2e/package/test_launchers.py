@@ -17,9 +17,9 @@ import time
 from edge import steady
 from harness import ROOT, main, wait_for
 from live_files import text_of
-from machine import Machine, connect, plug_in
+from package.machine import Machine, connect, plug_in
 from package.test_afternoon import base_with, form_cluster, shell, write_files
-from released_packages import current_package
+from package.released_packages import current_package
 
 OLD = re.findall(r"project\(autonomy VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[0]
 NEW = re.sub(r"\d+$", lambda patch: str(int(patch[0]) + 1), OLD)

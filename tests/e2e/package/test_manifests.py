@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from harness import BIN, Security, Skip, cli, main
-from manifests import EXAMPLES, Json, documents, kubernetes_object
+from package.manifests import EXAMPLES, Json, documents, kubernetes_object
 from npm import node_modules
 from unpacked import unpacked
 

@@ -17,10 +17,10 @@ import threading
 
 from examples import check_tutorial, tutorial_script
 from harness import BIN, ROOT, Skip, in_parallel, main, wait_for
-from machine import NO_SYSTEMD, Base, Machine, connect
+from package.machine import NO_SYSTEMD, Base, Machine, connect
 from package.test_tarball import follow_tarball_page
 from released import releases
-from released_packages import NODE, current_package, install_unattended, released_package
+from package.released_packages import NODE, current_package, install_unattended, released_package
 from runbooks import HEALTHY, HOME, THREE_VOTERS, Shell, add_operator, follow_runbooks
 
 URL = "http://127.0.0.1:7101"

@@ -12,8 +12,8 @@ import subprocess
 import tempfile
 
 from harness import ROOT, main, wait_for
-from machine import Base, Machine, connect
-from released_packages import current_package
+from package.machine import Base, Machine, connect
+from package.released_packages import current_package
 from runbooks import HOME, THREE_VOTERS, USER, Shell, add_operator
 from unpacked import unpacked
 

@@ -7,7 +7,7 @@ import subprocess
 from examples import example_files
 from harness import ROOT, main, wait_for
 from live_files import text_of
-from machine import Machine, plug_in
+from package.machine import Machine, plug_in
 from manual.test_recipes import SHOP
 from package.test_afternoon import serve, shell, site, write_files
 from recipes import PAGE, repeating

@@ -9,8 +9,8 @@ import unittest.mock
 
 from examples import check_tutorial, tutorial_script
 from harness import ROOT, Skip, main
-from machine import need
-from pods import configure_podman
+from package.machine import need
+from package.pods import configure_podman
 
 VERSION = re.findall(r"project\(autonomy VERSION (\S+)", (ROOT / "CMakeLists.txt").read_text())[0]
 PASS_GATE = """mkdir -p build; (cd tests/suite && python3 -c 'import gate; gate.Record(0).close(True)')"""

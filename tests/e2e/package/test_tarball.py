@@ -10,10 +10,10 @@ import sys
 import tempfile
 import types
 
-from emulated import emulated
+from package.emulated import emulated
 from harness import ROOT, main, wait_for
-from machine import CACHE, Machine, connect, fetch, mirror, need, place
-from released_packages import current_package
+from package.machine import CACHE, Machine, connect, fetch, mirror, need, place
+from package.released_packages import current_package
 from runbooks import HOME, Shell, add_operator
 from unpacked import unpacked
 

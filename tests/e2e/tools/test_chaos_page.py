@@ -52,7 +52,7 @@ def written(lines):
         path = pathlib.Path(folder)
         (path / "history.jsonl").write_text("".join(json.dumps(line) + "\n" for line in lines))
         subprocess.run([str(BIN / "chaos-check"), folder], capture_output=True, timeout=60, check=False)
-        shown = subprocess.run(["node", str(ROOT / "tests/e2e/page.mjs"), folder + "/report.html"], capture_output=True,
+        shown = subprocess.run(["node", str(ROOT / "tests/e2e/tools/page.mjs"), folder + "/report.html"], capture_output=True,
                                text=True, timeout=60, check=False)
         assert shown.returncode == 0, shown.stderr
         return (path / "report.html").read_text(), shown.stdout.splitlines()

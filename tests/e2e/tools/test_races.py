@@ -12,7 +12,7 @@ from harness import BIN, cli, cli_env, main, wait_for
 from released import last_released
 from rivals import NUMBERS, Autonomy, Etcd, commit_once, find_leader
 from rollout.test_downloads import MIB, download, downloading_fleet, upload
-from two_connections import Agents
+from tools.two_connections import Agents
 from watchers import FlagChanges, Hosts, Streams, Watches, activate_switch, ask, define_switch, resident_kb
 
 TURNS = int(os.environ.get("RACE_TURNS", "5"))

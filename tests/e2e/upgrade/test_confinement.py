@@ -14,11 +14,11 @@ import tempfile
 
 from harness import BIN, ROOT, main, wait_for
 from live_files import text_of
-from machine import NO_SYSTEMD, Base, Machine, connect, plug_in
-from manifests import EXAMPLES
+from package.machine import NO_SYSTEMD, Base, Machine, connect, plug_in
+from package.manifests import EXAMPLES
 from package.test_containers_worker import PACKAGES, REGISTRY, page_commands
 from released import git, last_release, last_released
-from released_packages import install_unattended
+from package.released_packages import install_unattended
 
 OLD = "0.7.0"
 ADDRESS = "10.77.0.1"

@@ -8,7 +8,7 @@ import re
 from typing import Callable, Dict, List
 
 from harness import Cluster, main
-from interface import PRINTED, SERVED, Interface, missing, of_release, printed, read, refused_settings
+from upgrade.interface import PRINTED, SERVED, Interface, missing, of_release, printed, read, refused_settings
 from released import releases
 
 # What may be another than a release had it, and why. Whoever adds a line breaks somebody's script: say so in the release notes.

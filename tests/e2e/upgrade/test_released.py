@@ -22,7 +22,7 @@ from harness import BIN, PATIENCE_S, Cluster, Node, cli, cli_env, main, wait_for
 from redis_shop import environment_of
 from released import (RELEASED, ask, clock_after, content, differences, is_retired, look, look_at_level_3, pages, printed_fields, releases,
                       trail, unpack)
-from released_hosts import ARTIFACT, BEFORE, FLAG, RUNS, STATES, Pair
+from upgrade.released_hosts import ARTIFACT, BEFORE, FLAG, RUNS, STATES, Pair
 
 THIS, NEXT = "autonomyd", "autonomyd-next"
 CHANGES_MAX = 400  # of one client while a state is migrated

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """An agent that runs with Debian 13's libcurl follows renewed authorities without a restart.
 
-It fetches that library with all that it needs, so it isn't in the gate:  python3 tests/e2e/newer_libcurl.py
+It fetches that library with all that it needs, so it isn't in the gate:  tests/e2e/run newer_libcurl
 """
 import pathlib
 import shutil
@@ -9,7 +9,7 @@ import sysconfig
 
 from edge import Archive, manifest
 from harness import BIN, main, wait_for
-from machine import CACHE, fetch, mirror, need
+from package.machine import CACHE, fetch, mirror, need
 from agent.test_edge_fleet import fleet, publish
 
 

@@ -25,8 +25,8 @@ from collections.abc import Iterable
 from typing import Any
 
 from harness import PATIENCE_S, ROOT, Skip, in_parallel, wait_for
-from machine import fetched, need
-from manifests import EXAMPLES, Json, documents, kubernetes_object
+from package.machine import fetched, need
+from package.manifests import EXAMPLES, Json, documents, kubernetes_object
 
 NETWORK = "10.77.7"
 GATEWAY = f"{NETWORK}.1"  # the test itself, and the name server

@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """`confine: true` on Debian's own kernel, under the packaged unit, with the token in /etc. Too long for the gate:
 
-  python3 tests/e2e/guest_confine.py
+  tests/e2e/run guest_confine
 """
 import json
 
-from guest import booted
-from guest_limits import DATA, NOTIFY, activate, status, until
+from agent.guest import booted
+from agent.guest_limits import DATA, NOTIFY, activate, status, until
 from harness import main
 
 TOKEN = "/etc/autonomy/edged.token"

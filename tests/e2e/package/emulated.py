@@ -2,7 +2,7 @@
 """The packages for arm64 under qemu-user: the unit tests of the agent and of base/, and end-to-end tests with the packages' programs.
 
 The kernel starts the emulator for these programs only in a user namespace of the test's own, which takes Linux 6.7.
-It isn't in the gate:  python3 tests/e2e/emulated.py
+It isn't in the gate:  tests/e2e/run emulated
 """
 import functools
 import os
@@ -12,7 +12,7 @@ import shutil
 import subprocess
 
 from harness import ROOT, Skip, main, wait_for
-from machine import fetch, need
+from package.machine import fetch, need
 
 FOLDER, SYSROOT = ROOT / "build/tests-arm64", ROOT / "build/sysroot-arm64"
 UNITS = r"unit/(base|agent)/"

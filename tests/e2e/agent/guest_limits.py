@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """`worker.limits` and `journal` with a kernel that has the controllers, and the agent's unit under systemd. Too long for the gate:
 
-  python3 tests/e2e/guest_limits.py
+  tests/e2e/run guest_limits
 """
 import base64
 import json
@@ -13,7 +13,7 @@ from typing import Any
 
 from edge import Json
 from fleet.test_agent_upgrades import fleet
-from guest import SILENCE_S, Guest, booted
+from agent.guest import SILENCE_S, Guest, booted
 from harness import main, wait_for
 
 HOME = "/sys/fs/cgroup/system.slice/edged.service"

@@ -12,7 +12,7 @@ import sys
 import tempfile
 
 from harness import ROOT, Skip
-from machine import Machine
+from package.machine import Machine
 from released import content, git
 
 NODE, AGENT = "autonomy", "autonomy-edge"

@@ -8,8 +8,8 @@ import os
 import signal
 import threading
 
-from edge import Archive, ControlPlane, Host, add_file, get, manifest
-from network import free_port
+from support.edge import Archive, ControlPlane, Host, add_file, get, manifest
+from support.network import free_port
 from scenario import FLAG, SETTINGS, Cluster, Json, Scenario, ask, leads
 
 NAME = "shop"

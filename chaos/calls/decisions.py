@@ -5,7 +5,7 @@ import re
 import shutil
 import signal
 
-from harness import Node
+from support.harness import Node
 from scenario import FLAG, Ledger, Nodes, Told, ask, items, run
 
 

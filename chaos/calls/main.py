@@ -16,7 +16,7 @@ import traceback
 
 from catalog import SCENARIOS
 from fault import MODES
-from network import can_isolate, isolate
+from support.network import can_isolate, isolate
 from session import Session
 
 Result = tuple[str, list[dict[str, object]], str]  # a scenario, its plays, and why it proves nothing

@@ -1,8 +1,8 @@
 """Files on their way from one agent to another, while the disk of one of them fails."""
 import signal
 
-from network import free_port
-from relay import Site, hub_settings, peer_settings
+from support.network import free_port
+from support.relay import Site, hub_settings, peer_settings
 from scenario import Scenario
 
 

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable
 from typing import Any, ClassVar
 
 from fault import Fault
-from harness import BIN, Cluster, Node
+from support.harness import BIN, Cluster, Node
 
 
 Json = dict[str, Any]

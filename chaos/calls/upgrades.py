@@ -1,5 +1,5 @@
 """A node with the data of the last release turns on what this build has added."""
-from released import ask as get, content, differences, look, releases, unpack
+from support.released import ask as get, content, differences, look, releases, unpack
 from scenario import Json, Nodes, Told, ask
 
 LEVEL = 8  # the newest in base/levels.h; the last release's data is at the one before

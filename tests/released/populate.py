@@ -42,11 +42,11 @@ if __name__ == "__main__":
     os.environ["AUTONOMY_BIN"] = str(arguments.bin.resolve())
 
 sys.path.insert(0, str(HERE.parent / "e2e"))
-from harness import BIN, Cluster, Node, cli, cli_env, make_records, wait_for  # noqa: E402 pylint: disable=wrong-import-position
+from support.harness import BIN, Cluster, Node, cli, cli_env, make_records, wait_for  # noqa: E402 pylint: disable=wrong-import-position
 from upgrade.interface import PRINTED, SERVED, printed  # noqa: E402 pylint: disable=wrong-import-position
-from network import isolate  # noqa: E402 pylint: disable=wrong-import-position
-from edge import get  # noqa: E402 pylint: disable=wrong-import-position
-from released import ask, keep, look, look_at_level_3, printed_fields, without  # noqa: E402 pylint: disable=wrong-import-position
+from support.network import isolate  # noqa: E402 pylint: disable=wrong-import-position
+from support.edge import get  # noqa: E402 pylint: disable=wrong-import-position
+from support.released import ask, keep, look, look_at_level_3, printed_fields, without  # noqa: E402 pylint: disable=wrong-import-position
 from upgrade.released_hosts import ARTIFACT, BEFORE, FLAG, RUNS, Pair, end_hosts, version  # noqa: E402 pylint: disable=wrong-import-position
 from populate_secure import fill_secure  # noqa: E402 pylint: disable=wrong-import-position
 

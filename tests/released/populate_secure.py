@@ -6,10 +6,10 @@ import shutil
 import time
 from typing import Any
 
-from edge import Archive
-from harness import BIN, PEOPLE, Cluster, cli, cli_env, wait_for
-from issuer import Signer
-from released import ask, keep
+from support.edge import Archive
+from support.harness import BIN, PEOPLE, Cluster, cli, cli_env, wait_for
+from external.issuer import Signer
+from support.released import ask, keep
 from upgrade.released_hosts import end_hosts
 from upgrade.released_secure import (CLIENT_ID, CLIENT_SECRET, ENVIRONMENTS, HOOK_PATH, HOOK_SECRET, OUTSIDE_URL, ROUTING_KEY, SECRETS, Hosts,
                                      Outside, pack_agent, sign_in, wait_secrets)

@@ -25,7 +25,7 @@ def list_sources(program: pathlib.Path) -> list[pathlib.Path]:
     found = [program]
     for path in found:
         for package, name in IMPORT.findall(path.read_text()) if path.suffix == ".py" else ():
-            modules = {package.replace(".", "/"), f"{package}/{name}".lstrip("/")} - {"harness"}
+            modules = {package.replace(".", "/"), f"{package}/{name}".lstrip("/")} - {"support/harness"}
             places = [folder / f"{module}.py" for folder in (path.parent, ROOT / "tests/e2e") for module in modules]
             found += [place for place in dict.fromkeys(places) if place.exists() and place not in found]
     return found

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from tiers import ROOT, Row, function_arguments
 
 sys.path.append(str(ROOT / "tests/e2e"))
-import settings  # noqa: E402
+from support import settings  # noqa: E402
 
 DEADLINE_FACTOR, DEADLINE_S_MIN = 8, 600  # only a hang takes so much longer than usual
 CLEAN_UP_S = 60  # for an end-to-end program to stop its processes and print their logs
@@ -21,7 +21,7 @@ SLOTS_PER_CORE = 6
 BUSY_FACTOR = 2  # on the slots of a short job that hardly waits
 HEAVY_SLOTS, HEAVY_COST = 4, 100_000  # the cost is above that of any other job
 COMPUTING = ("sim/", "fuzz/", "tidy/", "unit/fsm/")  # jobs that never wait, and read no real clock
-NETWORK = [sys.executable, "-S", str(ROOT / "tests/e2e/network.py")]
+NETWORK = [sys.executable, "-S", str(ROOT / "tests/e2e/support/network.py")]
 # Gives a program a /tmp of its own, in memory. That would hide a checkout in /tmp, so the program's path must be relative.
 OWN_TMP = ["unshare", "--mount", *["--map-current-user", "--keep-caps"] * (os.geteuid() != 0),
            "sh", "-c", 'mount -t tmpfs tmpfs /tmp && TMPDIR=/tmp exec "$0"']

@@ -134,7 +134,7 @@ def choose_slots(run: Run, row: Row) -> int:
 def build_released_programs(chosen: list[Row]) -> None:
     """Builds the last release for the tests of upgrades, so that no compiler runs beside a test."""
     if any(row.tier == "upgrades" for row in chosen):
-        if subprocess.run(["nice", sys.executable, ROOT / "tests/e2e/released.py"], check=False).returncode:
+        if subprocess.run(["nice", ROOT / "tests/e2e/run", "released"], check=False).returncode:
             sys.exit(1)
 
 

@@ -23,7 +23,7 @@ TABLE = {
     "docs/** *.md": "manual",
     "base/schema/* base/levels.h fsm/build.c fsm/cluster/level* fsm/cluster/migration* fsm/migrations/* fsm/**schema.c fsm/rollout/record/*"
     " fsm/retired/* node/retired/* agent/retired/*"
-    " agent/install/journal.* agent/sync/* node/fleet/sync* tests/released/** tests/next/* tests/e2e/**/released* tests/e2e/released*": "upgrade upgrades",
+    " agent/install/journal.* agent/sync/* node/fleet/sync* tests/released/** tests/next/* tests/e2e/*/released*": "upgrade upgrades",
     "chaos/** tools/* tools/load/* tests/suite/* tests/tidy/* .ci/*": "tools",
     "chaos/faults/* chaos/check/* chaos/workload/* chaos/drill/* tools/chaos tools/drill": "chaos",
     "chaos/calls/* tools/failing-calls": "failing-calls",
@@ -35,7 +35,8 @@ TABLE = {
     "tools/Containerfile tools/image docs/examples/containers/** tests/e2e/package/test_containers* agent/confine/*"
     " tests/e2e/upgrade/test_confinement.py": "containers",
     "CMake* cmake/* base/* base/document/* base/net/* base/process/* base/schema/* fsm/* node/* node/client/* node/requests/*"
-    " tests/CMakeLists.txt tests/e2e/* tests/e2e/package/machine.py tests/support/*.c": EVERY_SUBJECT,
+    " tests/CMakeLists.txt tests/support/*.c tests/e2e/* tests/e2e/support/* tests/e2e/external/* tests/e2e/services/*"
+    " tests/e2e/package/machine.py": EVERY_SUBJECT,
     ".* .github/** LICENSE tests/.clang-tidy tests/unit/** tests/fuzz/** tests/support/*": "",  # every run checks these
 }
 ROWS = [(re.compile(re.escape(pattern).replace(r"\*\*", ".*").replace(r"\*", "[^/]*")), [names] if names == EVERY_SUBJECT else names.split())

@@ -80,7 +80,7 @@ LINTERS = [
 def install_npm_linters() -> None:
     """Puts ESLint and tsc on the PATH, in the versions of tests/npm."""
     sys.path.append(str(ROOT / "tests/e2e"))
-    from npm import node_modules
+    from external.npm import node_modules
     os.environ["PATH"] = f"{node_modules()}/.bin:{os.environ['PATH']}"
 
 

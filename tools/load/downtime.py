@@ -10,10 +10,10 @@ import subprocess
 import time
 from collections.abc import Iterator
 
-import released
-from edge import Archive, Host, get, manifest
-from harness import BIN
-from network import free_port, isolate
+from support import released
+from support.edge import Archive, Host, get, manifest
+from support.harness import BIN
+from support.network import free_port, isolate
 
 FEW = 6
 TURNS = 3

@@ -12,10 +12,10 @@ import subprocess
 import sys
 import tempfile
 
-import released
-from harness import ROOT, Skip
+from support import released
+from support.harness import ROOT, Skip
 from light_host import WAIT_S, Json
-from network import isolate
+from support.network import isolate
 from real_fleet import ARTIFACTS, OLD, YOUNG, Fleet
 
 MEASUREMENTS = ("idle", "flag", "history", "ten", "switch")

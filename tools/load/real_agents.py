@@ -9,10 +9,10 @@ import secrets
 import statistics
 from collections.abc import Awaitable
 
-from edge import Host, text_of
-from harness import BIN, PEOPLE
+from support.edge import Host, text_of
+from support.harness import BIN, PEOPLE
 from light_host import Json
-from network import free_port, isolate
+from support.network import free_port, isolate
 from real_fleet import YOUNG, Fleet, define_flag
 
 ROUNDS = 3

@@ -15,7 +15,7 @@ import tarfile
 import time
 from collections.abc import Awaitable, Callable
 
-import harness
+from support import harness
 from idle import processor_s
 from light_host import AT_ONCE, WAIT_S, Json, LightHost, Link, Shared, digest, encode
 

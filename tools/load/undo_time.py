@@ -2,7 +2,7 @@
 import concurrent.futures
 import time
 
-from harness import wait_for
+from support.harness import wait_for
 from agent.two_sides import count_failures, shop
 
 START_MS = 5000

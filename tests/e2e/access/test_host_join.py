@@ -10,8 +10,8 @@ import subprocess
 os.environ["AUTONOMY_SECURITY"] = "on"
 
 # pylint: disable=wrong-import-position
-from edge import Host  # noqa: E402
-from harness import BIN, PEOPLE, Cluster, cli, cli_env, main, wait_for  # noqa: E402
+from support.edge import Host  # noqa: E402
+from support.harness import BIN, PEOPLE, Cluster, cli, cli_env, main, wait_for  # noqa: E402
 
 
 def run(*words, code=0, stdin=""):

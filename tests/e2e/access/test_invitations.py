@@ -12,9 +12,9 @@ import time
 os.environ["AUTONOMY_SECURITY"] = "on"
 
 # pylint: disable=wrong-import-position
-from edge import Archive, Host, manifest  # noqa: E402
-from harness import BIN, PEOPLE, ROOT, UNHURRIED, Cluster, Node, cli, cli_env, main, wait_for  # noqa: E402
-from recipes import accepts  # noqa: E402
+from support.edge import Archive, Host, manifest  # noqa: E402
+from support.harness import BIN, PEOPLE, ROOT, UNHURRIED, Cluster, Node, cli, cli_env, main, wait_for  # noqa: E402
+from services.recipes import accepts  # noqa: E402
 
 Run = subprocess.CompletedProcess[str]
 RUNBOOK = (ROOT / "docs/runbooks/backup-restore.md").read_text()

@@ -8,8 +8,8 @@ import subprocess
 os.environ["AUTONOMY_SECURITY"] = "on"
 
 # pylint: disable=wrong-import-position
-from edge import Host, edgectl  # noqa: E402
-from harness import BIN, PEOPLE, ROOT, Cluster, cli, cli_env, find_libfaketime, main, wait_for  # noqa: E402
+from support.edge import Host, edgectl  # noqa: E402
+from support.harness import BIN, PEOPLE, ROOT, Cluster, cli, cli_env, find_libfaketime, main, wait_for  # noqa: E402
 
 
 def autonomyd(*arguments: object, code: int = 0, stdin: str = "") -> str:

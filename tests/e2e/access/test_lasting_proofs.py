@@ -4,7 +4,7 @@ import http.client
 import itertools
 import subprocess
 
-from harness import BIN, Cluster, Node, cli, cli_env, main, wait_for
+from support.harness import BIN, Cluster, Node, cli, cli_env, main, wait_for
 from access.test_keys import clock
 
 FLAG = "/v1/flags/PROMPT_MODE"

@@ -2,8 +2,8 @@
 import json
 import shutil
 
-from harness import Cluster, cli, cli_env, main, wait_for
-from released import last_released
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from support.released import last_released
 from fleet.test_adoption import offline
 
 REASON = "--reason", "nobody else answers tonight"

@@ -4,8 +4,8 @@ import json
 import os
 import subprocess
 
-from harness import BIN, Cluster, cli, cli_env, main, wait_for
-from issuer import Signer
+from support.harness import BIN, Cluster, cli, cli_env, main, wait_for
+from external.issuer import Signer
 from agent.test_edge_fleet import fleet
 from drill.test_drills import PATIENT, in_background
 from rollout.test_release import describe, pack_rules, release, run, versions

@@ -3,8 +3,8 @@ import pathlib
 import shutil
 import subprocess
 
-from harness import Cluster, Skip, cli, cli_env, main, wait_for
-from replicas import Replicas, is_green, wait_joined
+from support.harness import Cluster, Skip, cli, cli_env, main, wait_for
+from support.replicas import Replicas, is_green, wait_joined
 
 RENEW = ("access", "renew-authority", "--reason", "yearly")
 

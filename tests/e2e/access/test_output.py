@@ -12,8 +12,8 @@ import tarfile
 from collections.abc import Iterator
 from typing import Any
 
-from edge import Archive, Host
-from harness import Cluster, cli, cli_env, main, wait_for
+from support.edge import Archive, Host
+from support.harness import Cluster, cli, cli_env, main, wait_for
 from agent.test_edge_fleet import enrol
 from cli.test_mcp import Server
 from rollout.test_release import release, run

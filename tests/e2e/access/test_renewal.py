@@ -9,10 +9,10 @@ import time
 from access.test_sealing import cluster_of_0_7, key_of, name_unreadable, raise_level, renew, restart, restore, set_secret
 from access.test_tokens import answered_at
 from agent.test_edge_fleet import enrol
-from backup_search import download
-from edge import Host
-from harness import BIN, PATIENCE_S, Answer, Cluster, main, wait_for
-from released import last_released
+from support.backup_search import download
+from support.edge import Host
+from support.harness import BIN, PATIENCE_S, Answer, Cluster, main, wait_for
+from support.released import last_released
 from rollout.test_release import run
 
 RENEW = ("access", "renew-authority")

@@ -10,11 +10,11 @@ import urllib.parse
 import uuid
 from typing import Any
 
-from backup_search import CURRENT, download, read_backup, read_files
-from harness import BIN, ROOT, Answer, Cluster, Node, Security, cli, cli_env, main, wait_for
-from issuer import Provider, base64url, sign_in
-from network import free_port
-from released import last_released
+from support.backup_search import CURRENT, download, read_backup, read_files
+from support.harness import BIN, ROOT, Answer, Cluster, Node, Security, cli, cli_env, main, wait_for
+from external.issuer import Provider, base64url, sign_in
+from support.network import free_port
+from support.released import last_released
 from rollout.test_release import run
 from trail.test_alerts import Receiver
 

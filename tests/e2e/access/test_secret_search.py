@@ -10,10 +10,10 @@ import re
 import tarfile
 from collections.abc import Iterator
 
-from backup_search import download, read_backup, read_files
-from edge import Archive, Host
-from harness import Cluster, cli, cli_env, main, wait_for
-from network import free_port
+from support.backup_search import download, read_backup, read_files
+from support.edge import Archive, Host
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from support.network import free_port
 from agent.test_edge_fleet import enrol
 from rollout.test_release import release, run
 from trail.test_alerts import Receiver

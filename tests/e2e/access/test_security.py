@@ -25,13 +25,13 @@ import time
 os.environ["AUTONOMY_SECURITY"] = "on"
 
 # pylint: disable=wrong-import-position
-from edge import Json  # noqa: E402
-from gauges import wait_gauge  # noqa: E402
-from harness import (BIN, PEOPLE, ROOT, UP_BUILD, Answer, Cluster, Node, Security, Skip, cli, cli_env, main,  # noqa: E402
-                     wait_for)
-from live_files import bytes_of, files_under  # noqa: E402
-from network import free_base_port, free_port  # noqa: E402
-from released import pages  # noqa: E402
+from support.edge import Json  # noqa: E402
+from support.gauges import wait_gauge  # noqa: E402
+from support.harness import (BIN, PEOPLE, ROOT, UP_BUILD, Answer, Cluster, Node, Security, Skip, cli, cli_env, main,  # noqa: E402
+                             wait_for)
+from support.live_files import bytes_of, files_under  # noqa: E402
+from support.network import free_base_port, free_port  # noqa: E402
+from support.released import pages  # noqa: E402
 from cluster.test_clock import clock_of, set_clock  # noqa: E402
 
 SECRETS = [b"planted-plan-name", b"planted-reason", b"planted-flag-value"]

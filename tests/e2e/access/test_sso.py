@@ -14,10 +14,10 @@ import urllib.error
 from collections.abc import Iterator
 from typing import Any
 
-from gauges import wait_gauge
-from harness import BIN, Answer, Cluster, Node, cli, cli_env, main, wait_for
-from live_files import bytes_of, files_under
-from issuer import Provider, Signer, fetch, sign_in
+from support.gauges import wait_gauge
+from support.harness import BIN, Answer, Cluster, Node, cli, cli_env, main, wait_for
+from support.live_files import bytes_of, files_under
+from external.issuer import Provider, Signer, fetch, sign_in
 
 DEPLOY, PULL_REQUEST = "repo:shop/checkout:environment:production", "repo:shop/checkout:pull_request"
 Run = subprocess.CompletedProcess[str]

@@ -11,14 +11,14 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator
 
-import lemonldap
+from external import lemonldap
 from access.test_sso import World, log_in
 from api.test_proxy import Site, listens
-from harness import BIN, ROOT, Cluster, cli, cli_env, main, wait_for
-from issuer import base64url, fetch, sign_in
-from network import free_port
-from terminal import Terminal
-from unpacked import unpacked
+from support.harness import BIN, ROOT, Cluster, cli, cli_env, main, wait_for
+from external.issuer import base64url, fetch, sign_in
+from support.network import free_port
+from support.terminal import Terminal
+from external.unpacked import unpacked
 
 
 def run_section(world: World, heading: str, local: dict[str, str], browse: Callable[[str], object] = print) -> str:

@@ -18,9 +18,9 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from edge import Host, edgectl
-from harness import PATIENCE_S, PEOPLE, Cluster, Security, cli, cli_env, main, wait_for
-from live_files import text_of
+from support.edge import Host, edgectl
+from support.harness import PATIENCE_S, PEOPLE, Cluster, Security, cli, cli_env, main, wait_for
+from support.live_files import text_of
 from trail.test_alerts import Receiver
 from cluster.test_clock import at
 

@@ -10,9 +10,9 @@ import subprocess
 import tempfile
 from collections.abc import Iterator
 
-from harness import BIN, ROOT, Skip
-from released import last_released
-from unpacked import unpacked
+from support.harness import BIN, ROOT, Skip
+from support.released import last_released
+from external.unpacked import unpacked
 
 SILENCE_S = 300
 PROGRAMS = ("/lib/systemd/systemd", "/lib/systemd/systemd-journald", "/lib/systemd/systemd-executor", "/bin/systemctl", "/bin/journalctl",

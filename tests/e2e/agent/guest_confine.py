@@ -7,7 +7,7 @@ import json
 
 from agent.guest import booted
 from agent.guest_limits import DATA, NOTIFY, activate, status, until
-from harness import main
+from support.harness import main
 
 TOKEN = "/etc/autonomy/edged.token"
 WORKER = f"""cd $EDGED_DATA; systemd-notify --ready; until test -e go; do sleep 1; done

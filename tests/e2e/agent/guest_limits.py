@@ -11,10 +11,10 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from edge import Json
+from support.edge import Json
 from fleet.test_agent_upgrades import fleet
 from agent.guest import SILENCE_S, Guest, booted
-from harness import main, wait_for
+from support.harness import main, wait_for
 
 HOME = "/sys/fs/cgroup/system.slice/edged.service"
 DATA = "/var/lib/edged/artifacts/{}/data"

@@ -7,8 +7,8 @@ import pathlib
 import shutil
 import sysconfig
 
-from edge import Archive, manifest
-from harness import BIN, main, wait_for
+from support.edge import Archive, manifest
+from support.harness import BIN, main, wait_for
 from package.machine import CACHE, fetch, mirror, need
 from agent.test_edge_fleet import fleet, publish
 

@@ -5,7 +5,7 @@ import os
 import subprocess
 from collections.abc import Iterator
 
-from harness import Skip
+from support.harness import Skip
 
 CLONE_NEWNS = 0x20000
 

@@ -3,9 +3,9 @@ import contextlib
 import json
 import shutil
 
-from edge import ControlPlane, edgectl, text_of
-from harness import BIN, Cluster, Skip, cli, cli_env, main, wait_for
-from released import last_released
+from support.edge import ControlPlane, edgectl, text_of
+from support.harness import BIN, Cluster, Skip, cli, cli_env, main, wait_for
+from support.released import last_released
 from agent.test_edge_confine import FORBIDDEN, TRIES, Site, other_kernel
 from agent.test_edge_fleet import enrol
 

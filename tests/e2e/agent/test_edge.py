@@ -2,9 +2,9 @@
 import pathlib
 import tempfile
 
-from edge import Archive, ControlPlane, Host, add_file, edgectl, ending_manifest, fleet, get, manifest, steady
-from harness import main, wait_for
-from network import free_port
+from support.edge import Archive, ControlPlane, Host, add_file, edgectl, ending_manifest, fleet, get, manifest, steady
+from support.harness import main, wait_for
+from support.network import free_port
 
 
 def version(host: Host, port: int, number: str, *arguments: str, **more: object) -> Archive:

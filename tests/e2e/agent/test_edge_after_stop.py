@@ -7,8 +7,8 @@ import os
 import signal
 from typing import Any
 
-from edge import Archive, Host, edgectl
-from harness import main, wait_for
+from support.edge import Archive, Host, edgectl
+from support.harness import main, wait_for
 
 NOTE = 'echo {what} $EDGED_VERSION >>"$EDGED_DATA/events"'
 AFTER = 'grep -qs sleep /proc/$(cat "$EDGED_DATA/pid")/cmdline && echo too early >>"$EDGED_DATA/events"; ' + NOTE.format(what="$0")

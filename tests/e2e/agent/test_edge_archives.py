@@ -17,9 +17,9 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from edge import Archive, ControlPlane, Host, Json, add_file, edgectl, fleet, get, manifest, steady
-from harness import BIN, Skip, main, wait_for
-from network import free_port
+from support.edge import Archive, ControlPlane, Host, Json, add_file, edgectl, fleet, get, manifest, steady
+from support.harness import BIN, Skip, main, wait_for
+from support.network import free_port
 
 
 def add_link(tar: tarfile.TarFile, name: str, target: str, kind: bytes = tarfile.SYMTYPE) -> None:

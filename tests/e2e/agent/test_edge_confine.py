@@ -7,10 +7,10 @@ import shutil
 import subprocess
 import tempfile
 
-from edge import Archive, Host, add_file, edgectl, text_of
-from harness import BIN, Cluster, Skip, cli, cli_env, main, wait_for
-from network import free_port
-from released import last_released
+from support.edge import Archive, Host, add_file, edgectl, text_of
+from support.harness import BIN, Cluster, Skip, cli, cli_env, main, wait_for
+from support.network import free_port
+from support.released import last_released
 from agent.test_edge_fleet import enrol
 
 NOBODY = 65534

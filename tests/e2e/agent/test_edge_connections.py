@@ -9,11 +9,11 @@ import time
 
 from access.test_security import believe
 from agent.test_edge_fleet import enrol, on_record, publish
-from edge import Archive, Host, edgectl, manifest
+from support.edge import Archive, Host, edgectl, manifest
 from flags.test_second_stream import cart, cluster_with_switch, press_and_reset
-from harness import PATIENCE_S, Cluster, cli, cli_env, main, wait_for
-from network import free_port
-from relay import Link
+from support.harness import PATIENCE_S, Cluster, cli, cli_env, main, wait_for
+from support.network import free_port
+from support.relay import Link
 
 FOLLOWS_S = 600  # by the manual, an agent knows a new authority after this time
 

@@ -7,9 +7,9 @@ import re
 import socket
 import subprocess
 
-from edge import Archive, Host, Json, add_file, edgectl, fleet, get, manifest
-from harness import BIN, PATIENCE_S, main, wait_for
-from network import free_port
+from support.edge import Archive, Host, Json, add_file, edgectl, fleet, get, manifest
+from support.harness import BIN, PATIENCE_S, main, wait_for
+from support.network import free_port
 
 
 def ask(host: Host, word: str) -> Json:

@@ -2,9 +2,9 @@
 import datetime
 import shutil
 
-from edge import Archive, ControlPlane, Host, edgectl, ending_manifest, fleet, get, manifest, steady
-from harness import main, wait_for
-from network import free_port
+from support.edge import Archive, ControlPlane, Host, edgectl, ending_manifest, fleet, get, manifest, steady
+from support.harness import main, wait_for
+from support.network import free_port
 from cluster.test_clock import at
 from agent.test_edge_faults import fill_whole, small_folder
 

@@ -6,8 +6,8 @@ import os
 import pathlib
 import random
 
-from edge import Host, edgectl, text_of
-from harness import Skip, main
+from support.edge import Host, edgectl, text_of
+from support.harness import Skip, main
 from agent.test_edge_programs import pack
 
 SAMPLES = b'''# a comment\r\n; another\nV_CRLF=a\r\n  V_BLANKS = a b \t\nV_QUOTE="a\\"b\\n\\$"\nV_SLASH=a\\b\\\\c\\ \nV_LONG=a\\\n  b

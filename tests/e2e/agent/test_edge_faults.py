@@ -7,10 +7,10 @@ import pathlib
 import subprocess
 from collections.abc import Iterator
 
-from edge import Archive, Host, Probes, edgectl, fleet, get, manifest, steady
-from harness import BIN, PATIENCE_S, Skip, main, wait_for
-from network import free_port
-from small_disk import fill
+from support.edge import Archive, Host, Probes, edgectl, fleet, get, manifest, steady
+from support.harness import BIN, PATIENCE_S, Skip, main, wait_for
+from support.network import free_port
+from support.small_disk import fill
 
 
 @contextlib.contextmanager

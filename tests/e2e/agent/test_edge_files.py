@@ -8,9 +8,9 @@ import tarfile
 import tempfile
 from collections.abc import Callable
 
-from edge import Archive, Host, Json, add_file, edgectl, fleet, get, manifest
-from harness import BIN, main, wait_for
-from network import free_port
+from support.edge import Archive, Host, Json, add_file, edgectl, fleet, get, manifest
+from support.harness import BIN, main, wait_for
+from support.network import free_port
 
 TOOL = b"""#!/bin/sh
 echo "$EDGED_ARTIFACT $EDGED_VERSION $EDGED_DATA $PWD $*"

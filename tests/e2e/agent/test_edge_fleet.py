@@ -7,10 +7,10 @@ import tarfile
 from collections.abc import Iterator
 from typing import Any
 
-from edge import Archive, Host, Json, add_file, edgectl, get, manifest
-from harness import Cluster, cli, cli_env, main, wait_for
-from live_files import text_of
-from network import free_port
+from support.edge import Archive, Host, Json, add_file, edgectl, get, manifest
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from support.live_files import text_of
+from support.network import free_port
 
 STAGES = [{"stage_id": "all", "gates": [{"kind": "manual"}]}]
 

@@ -13,10 +13,10 @@ import tempfile
 import zipfile
 from typing import Any
 
-from edge import ControlPlane, Host, Json, add_file, edgectl, fleet, get
-from harness import BIN, main, wait_for
-from live_files import text_of
-from network import free_port
+from support.edge import ControlPlane, Host, Json, add_file, edgectl, fleet, get
+from support.harness import BIN, main, wait_for
+from support.live_files import text_of
+from support.network import free_port
 
 Entry = tuple[str, int, bytes]  # name, mode with its kind, content or where a link leads
 FILE, LINK = stat.S_IFREG | 0o644, stat.S_IFLNK | 0o777

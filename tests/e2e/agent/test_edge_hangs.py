@@ -2,9 +2,9 @@
 import os
 import signal
 
-from edge import Archive, Host, add_file, edgectl, has_ended, steady, text_of
-from harness import cli, cli_env, main, wait_for
-from network import free_port
+from support.edge import Archive, Host, add_file, edgectl, has_ended, steady, text_of
+from support.harness import cli, cli_env, main, wait_for
+from support.network import free_port
 from agent.test_edge_fleet import fleet
 from rollout.test_release import release
 

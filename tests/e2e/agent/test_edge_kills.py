@@ -9,9 +9,9 @@ import random
 import signal
 import time
 
-from edge import Archive, ControlPlane, Host, Json, fleet, get, manifest
-from harness import SEED, main, wait_for
-from network import free_port
+from support.edge import Archive, ControlPlane, Host, Json, fleet, get, manifest
+from support.harness import SEED, main, wait_for
+from support.network import free_port
 
 KILLS = int(os.environ.get("EDGE_KILLS", "25"))
 

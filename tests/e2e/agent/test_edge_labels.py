@@ -1,8 +1,8 @@
 """A host with more labels than the cluster takes."""
 import subprocess
 
-from edge import Host
-from harness import BIN, Cluster, main, wait_for
+from support.edge import Host
+from support.harness import BIN, Cluster, main, wait_for
 
 
 def test_the_agent_names_the_labels_that_are_left_out() -> None:

@@ -1,8 +1,8 @@
 """`worker.limits` on a host that can't apply them: that is never silent. guest_limits.py shows them where they hold."""
 import json
 
-from edge import Host, edgectl
-from harness import main, wait_for
+from support.edge import Host, edgectl
+from support.harness import main, wait_for
 from agent.test_edge_probes import pack, status, wait_unwell
 from agent.test_edge_processes import group_for
 

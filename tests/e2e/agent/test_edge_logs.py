@@ -7,8 +7,8 @@ import socket
 import subprocess
 import time
 
-from edge import Host, edgectl
-from harness import BIN, PATIENCE_S, Skip, cli_env, main, wait_for
+from support.edge import Host, edgectl
+from support.harness import BIN, PATIENCE_S, Skip, cli_env, main, wait_for
 from agent.test_edge_fleet import fleet
 from agent.test_edge_probes import pack, status
 

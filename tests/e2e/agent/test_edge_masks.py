@@ -4,9 +4,9 @@ import json
 import os
 import signal
 
-from edge import edgectl, text_of
-from harness import BIN, Cluster, cli, cli_env, main, wait_for
-from released import last_released
+from support.edge import edgectl, text_of
+from support.harness import BIN, Cluster, cli, cli_env, main, wait_for
+from support.released import last_released
 from agent.test_edge_confine import Site
 from agent.test_edge_fleet import enrol
 

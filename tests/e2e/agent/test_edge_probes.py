@@ -11,9 +11,9 @@ import tempfile
 import urllib.request
 from typing import Any
 
-from edge import Archive, Host, Json, edgectl, manifest, steady, text_of
-from harness import BIN, Skip, main, wait_for
-from network import free_port
+from support.edge import Archive, Host, Json, edgectl, manifest, steady, text_of
+from support.harness import BIN, Skip, main, wait_for
+from support.network import free_port
 from agent.test_edge_faults import restart
 
 

@@ -10,11 +10,11 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from edge import Archive, Host, edgectl, fleet, get, manifest
-from harness import BIN, Skip, main, wait_for
+from support.edge import Archive, Host, edgectl, fleet, get, manifest
+from support.harness import BIN, Skip, main, wait_for
 from package.machine import cgroup_home
-from network import free_port
-from released import last_released, releases
+from support.network import free_port
+from support.released import last_released, releases
 from agent.test_edge_faults import restart
 
 # What a server does that writes a title over its environment, or is started by sudo.

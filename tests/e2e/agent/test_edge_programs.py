@@ -4,10 +4,10 @@ import os
 import shutil
 import subprocess
 
-from edge import Archive, Host, add_file, edgectl, get, text_of
-from harness import BIN, Skip, cli, cli_env, main, wait_for
-from network import free_port
-from unpacked import unpacked
+from support.edge import Archive, Host, add_file, edgectl, get, text_of
+from support.harness import BIN, Skip, cli, cli_env, main, wait_for
+from support.network import free_port
+from external.unpacked import unpacked
 from agent.test_edge_fleet import fleet
 
 APP = """import pip, sys

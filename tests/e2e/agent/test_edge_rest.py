@@ -8,10 +8,10 @@ import pathlib
 import signal
 import time
 
-from edge import Archive, Host, edgectl, fleet, manifest
-from harness import main, wait_for
-from network import free_port
-from relay import with_endpoint
+from support.edge import Archive, Host, edgectl, fleet, manifest
+from support.harness import main, wait_for
+from support.network import free_port
+from support.relay import with_endpoint
 
 LIMITS = {"crash_seconds": 1, "verify_seconds": 3600}
 

@@ -16,11 +16,11 @@ import threading
 import time
 from collections.abc import Iterator
 
-from edge import Archive, ControlPlane, Host, add_file, edgectl, fleet, get, manifest
-from harness import BIN, SEED, Skip, main, wait_for
-from network import free_port
+from support.edge import Archive, ControlPlane, Host, add_file, edgectl, fleet, get, manifest
+from support.harness import BIN, SEED, Skip, main, wait_for
+from support.network import free_port
 from agent.test_edge_processes import group_for
-from unpacked import unpacked
+from external.unpacked import unpacked
 
 KILLS = int(os.environ.get("EDGE_KILLS", "6"))
 NAMES = ("nginx", "gunicorn", "sudo")

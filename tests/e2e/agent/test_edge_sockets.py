@@ -6,9 +6,9 @@ import threading
 import time
 from collections import Counter
 
-from edge import Archive, Host, edgectl, get, manifest
-from harness import PATIENCE_S, main, wait_for
-from network import free_port
+from support.edge import Archive, Host, edgectl, get, manifest
+from support.harness import PATIENCE_S, main, wait_for
+from support.network import free_port
 from agent.test_edge_faults import restart
 from agent.test_edge_processes import worker
 

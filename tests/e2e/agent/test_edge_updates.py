@@ -10,10 +10,10 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-import edge
-from edge import Archive, Host, Json, Probes, edgectl, manifest, steady
-from harness import Cluster, Skip, cli, cli_env, main, wait_for
-from live_files import text_of
+from support import edge
+from support.edge import Archive, Host, Json, Probes, edgectl, manifest, steady
+from support.harness import Cluster, Skip, cli, cli_env, main, wait_for
+from support.live_files import text_of
 from agent.test_edge_fleet import enrol, fleet, on_record, publish
 
 # A worker notes each of its starts, and ends at once where there is a file `broken`; `busy` is what its hold says.

@@ -10,10 +10,10 @@ import threading
 import time
 from collections.abc import Iterator
 
-from edge import Archive, Host, Json, edgectl, fleet, get, manifest, steady, text_of
-from harness import BIN, main, wait_for
-from network import free_port
-from promtool import promtool
+from support.edge import Archive, Host, Json, edgectl, fleet, get, manifest, steady, text_of
+from support.harness import BIN, main, wait_for
+from support.network import free_port
+from external.promtool import promtool
 from agent.test_edge_faults import restart
 
 

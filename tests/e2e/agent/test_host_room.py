@@ -11,8 +11,8 @@ import tarfile
 import tempfile
 import threading
 
-from edge import Archive, ControlPlane, Host, add_file, edgectl, fleet, manifest
-from harness import Cluster, cli, cli_env, main, wait_for
+from support.edge import Archive, ControlPlane, Host, add_file, edgectl, fleet, manifest
+from support.harness import Cluster, cli, cli_env, main, wait_for
 from agent.own_mounts import enter_own_mounts, tmpfs
 from agent.test_edge_fleet import enrol
 

@@ -7,8 +7,8 @@ import shlex
 import tempfile
 import threading
 
-from edge import ControlPlane, edgectl, text_of
-from harness import Cluster, Skip, cli, cli_env, main, wait_for
+from support.edge import ControlPlane, edgectl, text_of
+from support.harness import Cluster, Skip, cli, cli_env, main, wait_for
 from agent.own_mounts import enter_own_mounts, tmpfs
 from agent.test_default_confinement import TOKEN, need_landlock
 from agent.test_edge_confine import AS_USER, NOBODY, WORKER, Site

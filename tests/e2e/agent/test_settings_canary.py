@@ -1,7 +1,7 @@
 """The first host of a change of settings returns to its earlier ones if it loses contact, and keeps its version."""
-from edge import Archive
-from harness import main, wait_for
-from redis_shop import environment_of
+from support.edge import Archive
+from support.harness import main, wait_for
+from services.redis_shop import environment_of
 from rollout.test_release import fleet, release, run, set_limits, versions
 
 

@@ -3,8 +3,8 @@ import concurrent.futures
 import os
 import signal
 
-from edge import edgectl, has_ended, steady
-from harness import main, wait_for
+from support.edge import edgectl, has_ended, steady
+from support.harness import main, wait_for
 from agent.two_sides import COMPARE, count_failures, list_versions, shop
 
 

@@ -3,8 +3,8 @@ import os
 import signal
 import socket
 
-from edge import edgectl
-from harness import main, wait_for
+from support.edge import edgectl
+from support.harness import main, wait_for
 from agent.two_sides import COMPARE, count_failures, list_versions, shop
 
 

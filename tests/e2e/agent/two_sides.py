@@ -9,10 +9,10 @@ import shutil
 import threading
 import time
 
-from edge import Archive, Host, add_file
-from harness import BIN, ROOT, Cluster, cli, cli_env, wait_for
-from network import free_port
-from npm import node_modules
+from support.edge import Archive, Host, add_file
+from support.harness import BIN, ROOT, Cluster, cli, cli_env, wait_for
+from support.network import free_port
+from external.npm import node_modules
 from api.test_proxy import proxy
 from rollout.test_release import release, run
 

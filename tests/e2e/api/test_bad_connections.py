@@ -13,11 +13,11 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 from agent.test_edge_fleet import enrol
-from edge import Host, get, text_of
-from harness import BIN, SEED, Cluster, main, wait_for
-from network import free_port
-from resident import read_kib, without_huge_pages
-from watchers import activate_switch, define_switch
+from support.edge import Host, get, text_of
+from support.harness import BIN, SEED, Cluster, main, wait_for
+from support.network import free_port
+from support.resident import read_kib, without_huge_pages
+from support.watchers import activate_switch, define_switch
 
 COUNT = int(os.environ.get("BAD_CONNECTIONS", "3000"))
 HELD = 300  # at once; an agent takes 500

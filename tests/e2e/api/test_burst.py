@@ -3,8 +3,8 @@ import contextlib
 import pathlib
 import signal
 
-from harness import Cluster, Node, main, wait_for
-from live_files import text_of
+from support.harness import Cluster, Node, main, wait_for
+from support.live_files import text_of
 
 
 def is_stopped(node: Node) -> bool:

@@ -12,9 +12,9 @@ import re
 import statistics
 import time
 
-from harness import PATIENCE_S, Cluster, cli, cli_env, main, wait_for
-from hosts import Waiting
-from released import ask
+from support.harness import PATIENCE_S, Cluster, cli, cli_env, main, wait_for
+from support.hosts import Waiting
+from support.released import ask
 from api.test_lists import add_records
 from console.test_console import change
 

@@ -11,9 +11,9 @@ import subprocess
 import time
 from collections.abc import Iterator
 
-from harness import PATIENCE_S, Cluster, main, wait_for
-from network import free_port
-from unpacked import unpacked
+from support.harness import PATIENCE_S, Cluster, main, wait_for
+from support.network import free_port
+from external.unpacked import unpacked
 from api.test_http2 import FLAG
 from api.test_proxy import listens
 

@@ -10,8 +10,8 @@ import subprocess
 import threading
 import unittest.mock
 
-from harness import ROOT, Cluster, Skip, main, make_records, wait_for
-from network import free_port
+from support.harness import ROOT, Cluster, Skip, main, make_records, wait_for
+from support.network import free_port
 
 EXAMPLES = ROOT / "docs/examples"
 NEEDS = {"client.sh": ("bash", "curl", "jq"), "client.py": ("python3",), "client.mjs": ("node",)}

@@ -12,7 +12,7 @@ import subprocess
 import threading
 from collections.abc import Iterator
 
-from harness import Cluster, Skip, cli, cli_env, main, wait_for
+from support.harness import Cluster, Skip, cli, cli_env, main, wait_for
 from api.test_http2 import DATA, FLAG, POLL, Client, get, header_options, one_node
 from api.test_room import activate, read_answer, send, spell_request, wait_requests
 

@@ -3,9 +3,9 @@ import http.client
 import socket
 import urllib.parse
 
-from edge import Host
-from harness import Cluster, cli, cli_env, main, wait_for
-from network import free_port
+from support.edge import Host
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from support.network import free_port
 
 PAGE = {"User-Agent": "Mozilla/5.0", "Accept-Encoding": "gzip, deflate", "Accept-Language": "en"}
 SCRAPER = {"User-Agent": "Prometheus/2.42.0", "Accept-Encoding": "gzip"}

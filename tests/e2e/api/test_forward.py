@@ -2,7 +2,7 @@
 import re
 import time
 
-from harness import Cluster, Node, in_parallel, main, wait_for
+from support.harness import Cluster, Node, in_parallel, main, wait_for
 
 CLIENTS, ROUNDS = 16, 8
 PADDING = "x" * 5000  # a change with it is too large for the wire

@@ -12,7 +12,7 @@ import struct
 import subprocess
 from collections.abc import Iterator
 
-from harness import PATIENCE_S, Cluster, Node, main, wait_for
+from support.harness import PATIENCE_S, Cluster, Node, main, wait_for
 
 DATA, HEADERS, RST_STREAM, SETTINGS, GOAWAY, WINDOW_UPDATE, CONTINUATION = 0, 1, 3, 4, 7, 8, 9
 END_STREAM, END_HEADERS = 1, 4

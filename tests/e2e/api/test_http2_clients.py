@@ -5,8 +5,8 @@ import shutil
 import subprocess
 
 from console.browser import Browser
-from harness import Skip, main
-from network import free_port
+from support.harness import Skip, main
+from support.network import free_port
 from api.test_http2 import FLAG, check_polls_and_events, header_options, one_node
 from api.test_proxy import Site, printed, proxy
 

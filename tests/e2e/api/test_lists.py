@@ -5,10 +5,10 @@ import re
 import subprocess
 
 from console.browser import Browser
-from harness import Cluster, cli, cli_env, main, wait_for
-from hosts import Fleet
-from live_files import text_of
-from released import ask, last_released
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from support.hosts import Fleet
+from support.live_files import text_of
+from support.released import ask, last_released
 from cli.test_mcp import Server
 from console.test_console import change, enter, publish
 

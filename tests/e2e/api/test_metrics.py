@@ -4,9 +4,9 @@ import pathlib
 import re
 import tempfile
 
-from harness import ROOT, Cluster, main, wait_for
-from hosts import Host
-from promtool import promtool
+from support.harness import ROOT, Cluster, main, wait_for
+from support.hosts import Host
+from external.promtool import promtool
 
 METRICS = ROOT / "docs/metrics"
 PLAN = {"plan_id": "p", "artifact": {"name": "checkout", "version": "2.4.1"},

@@ -10,10 +10,10 @@ import tempfile
 import time
 import uuid
 
-import issuer
-from harness import PATIENCE_S, ROOT, Cluster, Skip, main, make_records, wait_for
-from network import free_port
-from openapi import Document, jsonschema, need_jsonschema, spoiled
+from external import issuer
+from support.harness import PATIENCE_S, ROOT, Cluster, Skip, main, make_records, wait_for
+from support.network import free_port
+from support.openapi import Document, jsonschema, need_jsonschema, spoiled
 
 OAI_SCHEMA = pathlib.Path("/usr/share/openapi-specification/schemas/v3.0/schema.json")
 JSON_VALIDATOR = """

@@ -4,7 +4,7 @@ import os
 import re
 import types
 
-from harness import Client, Cluster, main
+from support.harness import Client, Cluster, main
 
 ROUNDS = int(os.environ.get("OWN_WRITES_ROUNDS", "200"))
 

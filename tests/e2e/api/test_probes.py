@@ -6,8 +6,8 @@ import threading
 import time
 from typing import Any
 
-from harness import ROOT, Cluster, Node, Skip, main, wait_for
-from replicas import is_green, wait_joined
+from support.harness import ROOT, Cluster, Node, Skip, main, wait_for
+from support.replicas import is_green, wait_joined
 from package.test_service import FLAG, held, supervised
 
 sys.path.insert(0, str(ROOT / "chaos/faults"))

@@ -17,10 +17,10 @@ import urllib.parse
 from collections.abc import Iterator
 from typing import Any
 
-from edge import Archive, Host, manifest
-from harness import LEAD, ROOT, Cluster, Skip, cli, cli_env, main, wait_for
-from hosts import Host as Played
-from network import free_port
+from support.edge import Archive, Host, manifest
+from support.harness import LEAD, ROOT, Cluster, Skip, cli, cli_env, main, wait_for
+from support.hosts import Host as Played
+from support.network import free_port
 from agent.test_edge_fleet import fleet, publish
 
 METRICS = ROOT / "docs/metrics"

@@ -13,14 +13,14 @@ import subprocess
 from collections.abc import Iterator
 from typing import Any
 
-from edge import Host
-from examples import check_output, shown_examples
-from harness import PATIENCE_S, ROOT, Cluster, Node, cli, cli_env, main, wait_for
-from network import free_port
+from support.edge import Host
+from support.examples import check_output, shown_examples
+from support.harness import PATIENCE_S, ROOT, Cluster, Node, cli, cli_env, main, wait_for
+from support.network import free_port
 from agent.test_edge_fleet import enrol
 from flags.test_flags import Programs, define, set_flag
 from rollout.test_uploads import pack_large, stored
-from unpacked import library_folders, unpacked
+from external.unpacked import library_folders, unpacked
 
 NAME = "autonomy.localhost"  # libcurl resolves it without a name server; other clients use 127.0.0.1
 FLAGS = {"flags": {"shown": {"state": "ENABLED", "variants": {"on": True, "off": False}, "defaultVariant": "on", "safe": "off"}}}

@@ -6,7 +6,7 @@ import signal
 import subprocess
 import threading
 
-from harness import BIN, Cluster, cli, cli_env, main, wait_for
+from support.harness import BIN, Cluster, cli, cli_env, main, wait_for
 from flags.test_flags import define, set_flag
 from api.test_proxy import FLAGS, reach, web_client
 

@@ -6,7 +6,7 @@ import threading
 import time
 import uuid
 
-from harness import Cluster, cli, cli_env, main, wait_for
+from support.harness import Cluster, cli, cli_env, main, wait_for
 from api.test_forward import PADDING
 
 BUSY = json.dumps({"type": "urn:autonomy:problem:unavailable", "code": "unavailable",

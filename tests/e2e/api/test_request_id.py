@@ -1,8 +1,8 @@
 """The same request id, sent twice, has one effect and one answer: across nodes, a leader change and a restart of all."""
 import subprocess
 
-from harness import BIN, Cluster, cli, cli_env, main, wait_for
-from released import last_released
+from support.harness import BIN, Cluster, cli, cli_env, main, wait_for
+from support.released import last_released
 
 PLAN = {"plan_id": "once", "artifact": {"name": "checkout", "version": "2.4.1", "previous_version": "2.4.0"},
         "stages": [{"stage_id": "canary", "target": {"percent": 5}, "gates": [{"kind": "manual"}]}], "reason": "once"}

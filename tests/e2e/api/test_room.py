@@ -6,7 +6,7 @@ import re
 import selectors
 import socket
 
-from harness import PATIENCE_S, Node, cli, cli_env, main, wait_for
+from support.harness import PATIENCE_S, Node, cli, cli_env, main, wait_for
 from api.test_http2 import DATA, FLAG, POLL, Client, get, one_node
 
 WAIT_S = 60  # of each request, which would then have ended by itself

@@ -13,7 +13,7 @@ import ssl
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from harness import PATIENCE_S, Cluster, Node, cli, cli_env, main
+from support.harness import PATIENCE_S, Cluster, Node, cli, cli_env, main
 from api.test_http2 import CONTINUATION, DATA, END_HEADERS, END_STREAM, HEADERS, SETTINGS, field, frame, get, number_streams, repeat_field
 
 CAP_BYTES = 384 << 20

@@ -6,7 +6,7 @@ import socket
 import struct
 import subprocess
 
-from harness import Cluster, main, wait_for
+from support.harness import Cluster, main, wait_for
 
 HALF_A_HELLO = b"\x16\x03\x01\x02\x00\x01"
 REQUEST = b"GET /v1/health HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n"

@@ -2,10 +2,10 @@
 import contextlib
 import email.utils
 
-from harness import Cluster, main
-from resident import without_huge_pages
-from rivals import Autonomy
-from watchers import Hosts, Streams, resident_kb
+from support.harness import Cluster, main
+from support.resident import without_huge_pages
+from external.rivals import Autonomy
+from support.watchers import Hosts, Streams, resident_kb
 
 COUNT = 900
 

@@ -6,9 +6,9 @@ import tempfile
 import time
 from typing import Any
 
-from edge import Archive, manifest
-from harness import Cluster, Node, cli, cli_env, in_parallel, main, wait_for
-from hosts import Fleet
+from support.edge import Archive, manifest
+from support.harness import Cluster, Node, cli, cli_env, in_parallel, main, wait_for
+from support.hosts import Fleet
 from agent.test_edge_fleet import fleet, publish
 
 QUICK = "fleet: {stale_after: 1s}\n"

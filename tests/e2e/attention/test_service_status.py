@@ -2,9 +2,9 @@
 import signal
 import time
 
-import outages
-from harness import Cluster, cli, cli_env, hinted_commands, main, wait_for
-from terminal import Terminal
+from services import outages
+from support.harness import Cluster, cli, cli_env, hinted_commands, main, wait_for
+from support.terminal import Terminal
 from agent.test_edge_fleet import fleet
 from fleet.test_adoption import pack
 from rollout.test_release import release, run, versions

@@ -5,8 +5,8 @@ import signal
 import subprocess
 import time
 
-from harness import BIN, Cluster, cli, cli_env, main, wait_for
-from terminal import Terminal
+from support.harness import BIN, Cluster, cli, cli_env, main, wait_for
+from support.terminal import Terminal
 
 WIDE = "漢字かな交じり文 \u202e\x1b[2J\x07 и ещё"  # a reason that would break a careless screen
 

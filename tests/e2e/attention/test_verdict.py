@@ -4,8 +4,8 @@ import contextlib
 import signal
 import time
 
-import outages
-from harness import cli, cli_env, main, wait_for
+from services import outages
+from support.harness import cli, cli_env, main, wait_for
 from agent.test_edge_fleet import fleet
 from attention.test_service_status import attention, conditions, offers_no_undo, type_in
 from fleet.test_adoption import pack

@@ -10,10 +10,10 @@ import signal
 from collections.abc import Iterator
 from typing import Any
 
-from edge import Archive, Host, edgectl, get, manifest
-from harness import BIN, PATIENCE_S, Cluster, cli, cli_env, main, wait_for
-from network import free_port
-from terminal import Terminal
+from support.edge import Archive, Host, edgectl, get, manifest
+from support.harness import BIN, PATIENCE_S, Cluster, cli, cli_env, main, wait_for
+from support.network import free_port
+from support.terminal import Terminal
 
 LONG, SHORT = f"{int(PATIENCE_S)}s", "1ms"
 

@@ -9,11 +9,11 @@ import subprocess
 import tempfile
 import threading
 
-from examples import check_tutorial, tutorial_script
-from harness import BIN, ROOT, UP_BUILD, Cluster, cli, cli_env, hinted_commands, main, make_records, wait_for
-from hosts import Host
-from network import free_base_port, free_port
-from terminal import Terminal
+from support.examples import check_tutorial, tutorial_script
+from support.harness import BIN, ROOT, UP_BUILD, Cluster, cli, cli_env, hinted_commands, main, make_records, wait_for
+from support.hosts import Host
+from support.network import free_base_port, free_port
+from support.terminal import Terminal
 
 ROWS, COLUMNS = 24, 80
 

@@ -3,8 +3,8 @@ import json
 import re
 import subprocess
 
-from harness import BIN, Cluster, check_hints, cli, cli_env, hinted_commands, main, wait_for
-from terminal import Terminal
+from support.harness import BIN, Cluster, check_hints, cli, cli_env, hinted_commands, main, wait_for
+from support.terminal import Terminal
 
 ALONE = {"HOME": "/nonexistent", "AUTONOMY_OPERATOR": "ann@example.com", "ASAN_OPTIONS": "detect_leaks=0"}
 # What was typed, and the command that runs.

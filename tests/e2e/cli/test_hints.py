@@ -13,9 +13,9 @@ from collections.abc import Callable, Iterator
 from typing import Any
 from urllib.parse import parse_qs, urlsplit
 
-from harness import BIN, PATIENCE_S, ROOT, Cluster, cli, cli_env, hinted_commands, in_parallel, main, wait_for
-from hosts import Host
-from terminal import Terminal
+from support.harness import BIN, PATIENCE_S, ROOT, Cluster, cli, cli_env, hinted_commands, in_parallel, main, wait_for
+from support.hosts import Host
+from support.terminal import Terminal
 
 Reply = Callable[[str], tuple[int, Any]]
 ALONE = {"HOME": "/nonexistent", "AUTONOMY_OPERATOR": "ann@example.com", "AUTONOMY_ORCHESTRATOR_FALLBACK_URLS": ""}

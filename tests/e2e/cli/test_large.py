@@ -14,9 +14,9 @@ import subprocess
 import tarfile
 import tempfile
 
-from edge import add_file
-from harness import BIN, ROOT, Cluster, cli, cli_env, main, wait_for
-from released import ask, last_released
+from support.edge import add_file
+from support.harness import BIN, ROOT, Cluster, cli, cli_env, main, wait_for
+from support.released import ask, last_released
 from api.test_lists import add_records
 from cli.test_mcp import Server
 from console.test_console import change

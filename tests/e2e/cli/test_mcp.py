@@ -5,11 +5,11 @@ import pathlib
 import shutil
 import subprocess
 
-import npm
-from harness import BIN, ROOT, Cluster, Skip, cli, cli_env, main, wait_for
+from external import npm
+from support.harness import BIN, ROOT, Cluster, Skip, cli, cli_env, main, wait_for
 from agent.test_edge_fleet import fleet
-from edge import Archive, manifest
-from network import free_port
+from support.edge import Archive, manifest
+from support.network import free_port
 from rollout.test_release import pack_rules, release, run, versions
 
 PATIENT = {"AUTONOMY_TIMEOUT": "30s"}  # most commands have 2 s otherwise

@@ -4,7 +4,7 @@ import pathlib
 import subprocess
 import tempfile
 
-from harness import BIN, main
+from support.harness import BIN, main
 
 
 def autonomy(folder: pathlib.Path, line: str) -> subprocess.CompletedProcess[str]:

@@ -5,8 +5,8 @@ import re
 import signal
 import subprocess
 
-from harness import BIN, PATIENCE_S, SECURE, Cluster, cli, cli_env, main, wait_for
-from terminal import Terminal
+from support.harness import BIN, PATIENCE_S, SECURE, Cluster, cli, cli_env, main, wait_for
+from support.terminal import Terminal
 
 FLAGS = ["--timeout", "60s"]
 # To a node that is stopped. With encryption nothing was sent, since it ends no handshake.

@@ -5,8 +5,8 @@ import queue
 import subprocess
 import threading
 
-from harness import BIN, PATIENCE_S, Cluster, cli, cli_env, main, wait_for
-from terminal import Terminal
+from support.harness import BIN, PATIENCE_S, Cluster, cli, cli_env, main, wait_for
+from support.terminal import Terminal
 
 # Every command that has --watch, with what it needs besides.
 WATCHED = [["ha", "status"], ["ha", "quorum", "status"], ["cluster", "members", "list"], ["rollout", "plan", "list"],

@@ -9,7 +9,7 @@ import threading
 import time
 import uuid
 
-from harness import Cluster, in_parallel, wait_for
+from support.harness import Cluster, in_parallel, wait_for
 
 WRITERS = 1000  # at once, each with a connection of its own
 

@@ -6,8 +6,8 @@ import shutil
 import subprocess
 import tempfile
 
-from harness import BIN, Cluster, Node, Skip, cli, cli_env, main, wait_for
-from network import free_port
+from support.harness import BIN, Cluster, Node, Skip, cli, cli_env, main, wait_for
+from support.network import free_port
 
 
 def move(node: Node) -> None:

@@ -13,7 +13,7 @@ import threading
 import time
 import uuid
 
-from harness import BIN, Cluster, cli, cli_env, main, wait_for
+from support.harness import BIN, Cluster, cli, cli_env, main, wait_for
 
 # A busy disk takes its time for a copy that is read back: longer than the 5 s that a request has by itself.
 PATIENT = {"X-Autonomy-Timeout-Ms": "60000"}

@@ -4,7 +4,7 @@ import json
 import pathlib
 import time
 
-from harness import Cluster, cli, cli_env, find_libfaketime, main, wait_for
+from support.harness import Cluster, cli, cli_env, find_libfaketime, main, wait_for
 
 SOAK_S = 80  # longer than the minute in which the node doubts its clock
 PLAN = {"plan_id": "p", "artifact": {"name": "app", "version": "2"}, "stages": [{"gates": [{"kind": "time_soak", "seconds": SOAK_S}]}],

@@ -8,9 +8,9 @@ import shutil
 import signal
 import subprocess
 
-from harness import BIN, Cluster, cli, cli_env, main, wait_for
-from released import last_released
-from runbooks import Page
+from support.harness import BIN, Cluster, cli, cli_env, main, wait_for
+from support.released import last_released
+from support.runbooks import Page
 from cluster.test_recover import move
 from cluster.test_split_brain import extra_node, found, look, records
 

@@ -1,7 +1,7 @@
 """A copy of the past keeps no schedule until it is activated; test_alerts.py has what it tells others."""
 import time
 
-from harness import Cluster, Node, cli, cli_env, main, wait_for
+from support.harness import Cluster, Node, cli, cli_env, main, wait_for
 
 
 def plan_that_starts_soon(node: Node) -> tuple[str, float]:

@@ -3,8 +3,8 @@ import contextlib
 import os
 import subprocess
 
-from fast_clock import DAY_S, Clock, read
-from harness import Cluster, Skip, cli, cli_env, main, make_records, wait_for
+from support.fast_clock import DAY_S, Clock, read
+from support.harness import Cluster, Skip, cli, cli_env, main, make_records, wait_for
 
 MIB = 1 << 20
 

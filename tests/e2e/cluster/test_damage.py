@@ -9,7 +9,7 @@ import re
 import shutil
 from collections.abc import Callable
 
-from harness import Cluster, Node, cli, cli_env, main, wait_for
+from support.harness import Cluster, Node, cli, cli_env, main, wait_for
 
 FLAGS = 320
 SHORT_LOG = "snapshot_entries: 256\ntrailing_entries: 16\n"  # it doesn't reach back to the beginning

@@ -19,10 +19,10 @@ import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from edge import Host, Json
-from harness import BIN, PATIENCE_S, SEED, Answer, Cluster, Node, cli, cli_env, main, wait_for
-from resident import peak_mib, without_huge_pages
-from runbooks import Page
+from support.edge import Host, Json
+from support.harness import BIN, PATIENCE_S, SEED, Answer, Cluster, Node, cli, cli_env, main, wait_for
+from support.resident import peak_mib, without_huge_pages
+from support.runbooks import Page
 from agent.test_edge_fleet import enrol, fleet, on_record
 from cluster.test_backup import define, has, offline, records
 from rollout.test_release import pack_rules, release, run, versions

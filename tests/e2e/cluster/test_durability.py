@@ -4,7 +4,7 @@ import re
 import shutil
 import subprocess
 
-from harness import Cluster, Skip, main, wait_for
+from support.harness import Cluster, Skip, main, wait_for
 
 FLAG = {"type": "string", "default": "d", "safe": "s", "reason": "durability"}
 

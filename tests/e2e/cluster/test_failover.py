@@ -5,7 +5,7 @@ import signal
 import threading
 import time
 
-from harness import Cluster, cli, cli_env, main, wait_for
+from support.harness import Cluster, cli, cli_env, main, wait_for
 
 ROUNDS = 20
 

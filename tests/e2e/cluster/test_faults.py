@@ -9,8 +9,8 @@ import tempfile
 import threading
 import time
 
-from harness import BIN, Cluster, Skip, cli, cli_env, in_parallel, main, wait_for
-from small_disk import fill, small_disk
+from support.harness import BIN, Cluster, Skip, cli, cli_env, in_parallel, main, wait_for
+from support.small_disk import fill, small_disk
 
 FLAG = {"type": "string", "default": "d", "safe": "s", "reason": "faults"}
 

@@ -3,7 +3,7 @@ import re
 import shutil
 import subprocess
 
-from harness import BIN, Cluster, Node, main, wait_for
+from support.harness import BIN, Cluster, Node, main, wait_for
 
 SWITCH = "/v1/kill-switches/DISABLE_NEW"
 

@@ -1,6 +1,6 @@
 """Nothing acknowledged is lost, nothing refused happens: kill -9 of the leader, and of all three nodes at once."""
 from cluster import kills
-from harness import main
+from support.harness import main
 
 
 def test_leader_killed_under_load_loses_nothing():

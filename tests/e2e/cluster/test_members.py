@@ -5,8 +5,8 @@ import signal
 import subprocess
 import time
 
-from harness import BIN, Cluster, cli, cli_env, main, wait_for
-from runbooks import Page
+from support.harness import BIN, Cluster, cli, cli_env, main, wait_for
+from support.runbooks import Page
 from fleet.test_adoption import as_printed
 
 FLAG = {"type": "string", "default": "d", "safe": "s", "reason": "members"}

@@ -1,8 +1,8 @@
 """Who votes: promoting, demoting, replacing, through dead nodes and leaders that die in the middle."""
 import json
 
-from harness import Cluster, cli, cli_env, main, wait_for
-from relay import Link
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from support.relay import Link
 
 STANDBY = "stay_standby: true\n"
 

@@ -8,10 +8,10 @@ import re
 import shutil
 import subprocess
 
-from harness import BIN, PRESET, ROOT, Cluster, Skip, main, wait_for
-from live_files import size_of
-from replicas import wait_joined
-from resident import peak_mib
+from support.harness import BIN, PRESET, ROOT, Cluster, Skip, main, wait_for
+from support.live_files import size_of
+from support.replicas import wait_joined
+from support.resident import peak_mib
 
 RELEASE = ROOT / "build/optimised/bin" if PRESET == "dev" else BIN
 SECONDS = int(os.environ.get("AUTONOMY_MEMORY_SECONDS", "1"))

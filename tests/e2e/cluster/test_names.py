@@ -5,7 +5,7 @@ import subprocess
 import sys
 import time
 
-from harness import BIN, ROOT, Cluster, Node, Skip, cli_env, main
+from support.harness import BIN, ROOT, Cluster, Node, Skip, cli_env, main
 
 sys.path.insert(0, str(ROOT / "chaos/faults"))
 from common import Environment  # pylint: disable=wrong-import-position

@@ -3,9 +3,9 @@ import contextlib
 import time
 from collections.abc import Iterator
 
-from edge import steady
-from harness import Cluster, Node, cli, cli_env, main, wait_for
-from real_faults import Fleet, dropping, nft
+from support.edge import steady
+from support.harness import Cluster, Node, cli, cli_env, main, wait_for
+from support.real_faults import Fleet, dropping, nft
 from cluster.test_backup import records
 from cluster.test_sick_nodes import DEFAULT_TIMEOUT, SickCluster, conditions, health
 from rollout.test_release import pack_rules, release, versions

@@ -2,7 +2,7 @@
 import signal
 import time
 
-from harness import Cluster, cli, cli_env, main, wait_for
+from support.harness import Cluster, cli, cli_env, main, wait_for
 
 FLAG = {"type": "string", "default": "d", "safe": "s", "reason": "quorum"}
 PATIENT = {"X-Autonomy-Timeout-Ms": "60000"}

@@ -3,7 +3,7 @@ import pathlib
 import subprocess
 import time
 
-from harness import ROOT, Answer, Cluster, Node, main, wait_for
+from support.harness import ROOT, Answer, Cluster, Node, main, wait_for
 
 HELD_S = 30  # longer than a store is waited for while there is space
 

@@ -10,8 +10,8 @@ import subprocess
 import threading
 import time
 
-from harness import BIN, Cluster, Node, as_root, cli, cli_env, main, wait_for
-from network import free_port
+from support.harness import BIN, Cluster, Node, as_root, cli, cli_env, main, wait_for
+from support.network import free_port
 
 FLAG = {"type": "string", "default": "d", "safe": "s", "reason": "recover"}
 REASON = ("--operator", "oncall@example.com", "--reason", "both other hosts burnt down")

@@ -4,8 +4,8 @@ import pathlib
 import re
 import shutil
 
-from edge import steady
-from harness import Cluster, Security, cli, cli_env, main, wait_for
+from support.edge import steady
+from support.harness import Cluster, Security, cli, cli_env, main, wait_for
 from agent.test_edge_fleet import enrol, fleet
 from cluster.test_backup import offline
 from fleet.test_adoption import ADOPT, PREVIEW, as_printed, flags, pack, reset, wait_differences, wait_followed

@@ -4,8 +4,8 @@ import re
 import shutil
 import signal
 
-from harness import Node, cli, cli_env, main, wait_for
-from replicas import TIMEOUT_MS, Replicas, is_green, wait_joined
+from support.harness import Node, cli, cli_env, main, wait_for
+from support.replicas import TIMEOUT_MS, Replicas, is_green, wait_joined
 
 SETTINGS = f"remove_dead_after: {10 * TIMEOUT_MS}ms\nrejoin_when_removed: true\n"
 

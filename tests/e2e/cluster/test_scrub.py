@@ -5,7 +5,7 @@ import re
 import subprocess
 import threading
 
-from harness import BIN, Cluster, cli, cli_env, main, make_records, wait_for
+from support.harness import BIN, Cluster, cli, cli_env, main, make_records, wait_for
 from agent.test_edge_fleet import fleet
 from cluster.test_backup import records
 from cluster.test_sick_nodes import SickCluster

@@ -5,11 +5,11 @@ import re
 import signal
 import time
 
-from edge import Host
-from harness import BIN, Cluster, cli, cli_env, in_parallel, main, wait_for
-from network import free_port
-from polls import outrun_agent_poll
-from relay import Link
+from support.edge import Host
+from support.harness import BIN, Cluster, cli, cli_env, in_parallel, main, wait_for
+from support.network import free_port
+from support.polls import outrun_agent_poll
+from support.relay import Link
 from agent.test_edge_fleet import enrol
 from flags.test_host_flags import Programs
 

@@ -3,7 +3,7 @@ import os
 import resource
 import signal
 
-from harness import PATIENCE_S, main, wait_for
+from support.harness import PATIENCE_S, main, wait_for
 from agent.test_edge_fleet import fleet
 from fleet.test_adoption import flags
 from rollout.test_release import run

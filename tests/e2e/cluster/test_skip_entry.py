@@ -9,7 +9,7 @@ import re
 import subprocess
 from collections.abc import Iterator
 
-from harness import BIN, Cluster, Node, main, wait_for
+from support.harness import BIN, Cluster, Node, main, wait_for
 
 NEXT, DEADLY = "autonomyd-next", "ends.every.node"
 DEFINITION = {"type": "string", "default": "d", "safe": "s", "reason": "test"}

@@ -8,8 +8,8 @@ import subprocess
 import threading
 import time
 
-from harness import BIN, Cluster, Node, cli, cli_env, main, wait_for
-from network import free_port
+from support.harness import BIN, Cluster, Node, cli, cli_env, main, wait_for
+from support.network import free_port
 
 KEYS = {"split_brain_detected", "detected_at", "complete", "risk", "recommended_action", "epoch_divergence", "holder_mismatch",
         "unclosed_epochs", "state_divergence", "cluster_id_mismatch", "membership_mismatch", "evidence", "unanswered", "committed"}

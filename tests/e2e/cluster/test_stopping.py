@@ -5,8 +5,8 @@ import os
 import signal
 import threading
 
-from edge import Archive, add_file
-from harness import Cluster, cli, cli_env, main, wait_for
+from support.edge import Archive, add_file
+from support.harness import Cluster, cli, cli_env, main, wait_for
 from cluster.test_clock import at
 from cluster.test_sick_nodes import conditions
 

@@ -9,10 +9,10 @@ import subprocess
 os.environ["AUTONOMY_SECURITY"] = "on"
 
 # pylint: disable=wrong-import-position
-import redis_shop  # noqa: E402
-from edge import Archive, Host, steady  # noqa: E402
-from harness import PEOPLE, Cluster, cli, cli_env, main, wait_for  # noqa: E402
-from redis_shop import NEW, OLD, PROD, environment_of  # noqa: E402
+from services import redis_shop  # noqa: E402
+from support.edge import Archive, Host, steady  # noqa: E402
+from support.harness import PEOPLE, Cluster, cli, cli_env, main, wait_for  # noqa: E402
+from services.redis_shop import NEW, OLD, PROD, environment_of  # noqa: E402
 from access.test_invitations import follow_section_5, install, invite, set_up, status_of  # noqa: E402
 from agent.test_edge_fleet import fleet  # noqa: E402
 from cluster.test_restore import define, make_backup, restore  # noqa: E402

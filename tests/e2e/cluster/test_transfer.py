@@ -4,7 +4,7 @@ import re
 import shutil
 import subprocess
 
-from harness import Cluster, Skip, in_parallel, main, wait_for
+from support.harness import Cluster, Skip, in_parallel, main, wait_for
 
 FLAG = {"type": "string", "default": "d", "safe": "s", "reason": "transfer"}
 SMALL = "snapshot_entries: 64\ntrailing_entries: 16\n"

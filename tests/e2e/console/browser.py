@@ -9,8 +9,8 @@ import tempfile
 from collections.abc import Callable
 from typing import Any
 
-from harness import PATIENCE_S, Skip, wait_for
-from npm import node_modules
+from support.harness import PATIENCE_S, Skip, wait_for
+from external.npm import node_modules
 
 sys.path.append("/usr/lib/python3/dist-packages")  # for another python than Debian's own
 try:

@@ -7,9 +7,9 @@ import signal
 from typing import Any
 
 from console.browser import Browser
-from harness import ROOT, Cluster, Node, in_parallel, main, wait_for
-from live_files import text_of
-from hosts import Fleet, Host
+from support.harness import ROOT, Cluster, Node, in_parallel, main, wait_for
+from support.live_files import text_of
+from support.hosts import Fleet, Host
 from rollout.test_monitor import Host as Counter
 from rollout.test_undo import open_shop
 

@@ -2,9 +2,9 @@
 import subprocess
 
 from console.browser import Browser
-from harness import Cluster, Skip, main, wait_for
-from hosts import Fleet
-from network import free_port
+from support.harness import Cluster, Skip, main, wait_for
+from support.hosts import Fleet
+from support.network import free_port
 from console.test_console import change, get, publish, records
 from api.test_proxy import NAME, Site, own_port, printed, proxy
 

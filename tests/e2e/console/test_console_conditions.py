@@ -6,14 +6,14 @@ import json
 import re
 import threading
 
-import outages
-import redis_shop
+from services import outages
+from services import redis_shop
 from console.browser import Browser
 from console.test_console import enter, get
 from fleet import test_agent_upgrades
 from fleet.test_settings import crash_until_it_returns
-from harness import ROOT, Cluster, cli, cli_env, main, wait_for
-from redis_shop import NEW, OLD, WRONG
+from support.harness import ROOT, Cluster, cli, cli_env, main, wait_for
+from services.redis_shop import NEW, OLD, WRONG
 
 # By the first word of a condition's constant: the id of its row, and the screen that has it besides Now.
 PLACES = {"RELEASE": ("rollout/{}", None), "HOSTS": ("hosts/{}", "hosts"), "SWITCH": ("switch/{}", None), "RESTART": ("restart/{}", None),

@@ -11,8 +11,8 @@ import threading
 from typing import Any
 
 from console.browser import Browser
-from harness import PRESET, ROOT, main, wait_for
-from network import free_base_port
+from support.harness import PRESET, ROOT, main, wait_for
+from support.network import free_base_port
 
 DEMO = runpy.run_path(str(ROOT / "tools/demo"))
 PICTURE = os.environ.get("CONSOLE_README")

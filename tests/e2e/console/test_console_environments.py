@@ -2,17 +2,17 @@
 import contextlib
 import re
 
-import staging
+from services import staging
 from console.browser import Browser
 from console.test_console import enter, get
 from console.test_console_conditions import assert_same_remedies
-from harness import main, wait_for
-from outages import FLAG, SWITCH
-from redis_shop import environment_of
+from support.harness import main, wait_for
+from services.outages import FLAG, SWITCH
+from services.redis_shop import environment_of
 from rollout.test_monitor_hosts import visitors
 from rollout.test_release import release, versions
 from rollout.test_why import add_person
-from staging import PROD, STAGING, wait_values
+from services.staging import PROD, STAGING, wait_values
 
 LIMIT = "limit"
 

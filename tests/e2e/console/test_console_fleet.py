@@ -6,8 +6,8 @@ import os
 import statistics
 
 from console.browser import Browser
-from harness import Cluster, in_parallel, main
-from hosts import Host
+from support.harness import Cluster, in_parallel, main
+from support.hosts import Host
 from console.test_console import change, enter, publish
 
 HOSTS, PLANS = int(os.environ.get("CONSOLE_HOSTS", "210")), int(os.environ.get("CONSOLE_PLANS", "210"))

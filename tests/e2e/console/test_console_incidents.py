@@ -1,8 +1,8 @@
 """In each incident of outages.py the console shows the cause, and its one filled button does the right thing."""
-import outages
+from services import outages
 from console.browser import Browser
 from console.test_console import enter
-from harness import ROOT, main, wait_for
+from support.harness import ROOT, main, wait_for
 from rollout.test_release import run, versions
 
 

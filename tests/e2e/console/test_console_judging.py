@@ -1,7 +1,7 @@
 """A release's page shows what it is judged by, and its previews count the hosts that then move. Agents and workers are real."""
 from console.browser import Browser
 from console.test_console import enter, get
-from harness import main, wait_for
+from support.harness import main, wait_for
 from agent.test_edge_fleet import fleet
 from rollout.test_compare import FREE, pack, running
 from rollout.test_release import release

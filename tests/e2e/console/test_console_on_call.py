@@ -1,14 +1,14 @@
 """The stop button, a failover and the Record in the console, with three nodes and real agents."""
 import json
 
-import staging
+from services import staging
 from console.browser import Browser
 from console.test_console import NOTE_REQUESTS, change, enter, get
-from harness import LEAD, Cluster, cli, cli_env, main, wait_for
-from outages import FLAG, SWITCH
-from real_faults import stopped
+from support.harness import LEAD, Cluster, cli, cli_env, main, wait_for
+from services.outages import FLAG, SWITCH
+from support.real_faults import stopped
 from rollout.test_why import add_person
-from staging import values, wait_values
+from services.staging import values, wait_values
 
 
 def turn_on(browser):

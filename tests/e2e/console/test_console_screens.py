@@ -3,8 +3,8 @@ import re
 
 from console.browser import Browser
 from console.test_console import block, change, enter, get, publish, records
-from harness import Cluster, main, wait_for
-from hosts import Fleet
+from support.harness import Cluster, main, wait_for
+from support.hosts import Fleet
 
 # The times that leave the window or touch another, on axes of a minute to a month that begin at each of the next 100 hours.
 CROWDED = """return import("./chart.js").then(({ chart, timeAxis }) => {

@@ -1,12 +1,12 @@
 """Single sign-on in the console, with real providers: at a node, behind nginx, and when a session ends in the middle of a change."""
-import lemonldap
+from external import lemonldap
 from access.test_sso import ask
 from api.test_proxy import NAME, Site, printed, proxy
 from console.browser import Browser
 from console.test_console import change, records
-from harness import Cluster, main, wait_for
-from issuer import Provider
-from network import free_port
+from support.harness import Cluster, main, wait_for
+from external.issuer import Provider
+from support.network import free_port
 
 # The node gets the next change, and the page doesn't get its answer until the test lets it fail.
 LOSE_ANSWER = """const real = fetch;

@@ -4,7 +4,7 @@ import json
 import time
 from typing import Any, Callable, Dict, Iterator, Tuple
 
-from harness import PATIENCE_S, Cluster, Node, cli, cli_env, main, wait_for
+from support.harness import PATIENCE_S, Cluster, Node, cli, cli_env, main, wait_for
 
 Event = Tuple[str, Dict[str, Any]]
 

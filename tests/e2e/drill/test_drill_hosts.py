@@ -1,8 +1,8 @@
 """Which hosts fail a drill or a probe, and how a drill spares releases."""
 import signal
 
-from harness import Cluster, cli, cli_env, main, wait_for
-from edge import Host
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from support.edge import Host
 from agent.test_edge_fleet import enrol
 from cluster.test_sick_nodes import conditions
 from drill.test_drills import FAILED, PATIENT, STOPPED, begin_long_fault, define_cart, drill, in_background

@@ -7,9 +7,9 @@ import signal
 import subprocess
 import threading
 
-from harness import BIN, Cluster, cli, cli_env, main, wait_for
-from real_faults import has_second_node
-from released import last_released
+from support.harness import BIN, Cluster, cli, cli_env, main, wait_for
+from support.real_faults import has_second_node
+from support.released import last_released
 from cluster.test_sick_nodes import conditions, host_at
 from trail.test_alerts import Receiver
 

@@ -3,8 +3,8 @@ import contextlib
 import json
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import Cluster, cli, cli_env, main, wait_for
-from real_faults import Fleet, dropping, killed, slow_disk, stopped, unplugged
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from support.real_faults import Fleet, dropping, killed, slow_disk, stopped, unplugged
 from cluster.test_sick_nodes import DEFAULT_TIMEOUT, SickCluster
 
 FAULT_S = 6

@@ -6,13 +6,13 @@ import re
 import shutil
 import threading
 
-import staging
-from edge import Archive, manifest, steady
-from harness import cli, cli_env, main, wait_for
-from network import free_port
-from outages import FLAG, SWITCH
-from released import last_released
-from staging import PROD, STAGING, values, wait_values
+from services import staging
+from support.edge import Archive, manifest, steady
+from support.harness import cli, cli_env, main, wait_for
+from support.network import free_port
+from services.outages import FLAG, SWITCH
+from support.released import last_released
+from services.staging import PROD, STAGING, values, wait_values
 from agent.test_edge_fleet import publish
 from fleet.test_adoption import as_printed, offline, reset, wait_followed
 from rollout.test_monitor_hosts import SHOP

@@ -7,8 +7,8 @@ import subprocess
 import urllib.parse
 from typing import Any
 
-import npm
-from harness import BIN, Cluster, cli, cli_env, main, wait_for
+from external import npm
+from support.harness import BIN, Cluster, cli, cli_env, main, wait_for
 from flags.test_flags import Programs, define, evaluate
 from flags.test_host_flags import cluster_and_host
 from cli.test_mcp import Server

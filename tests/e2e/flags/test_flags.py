@@ -16,8 +16,8 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-import npm
-from harness import PATIENCE_S, Cluster, Node, cli, cli_env, main, wait_for
+from external import npm
+from support.harness import PATIENCE_S, Cluster, Node, cli, cli_env, main, wait_for
 
 FILE: dict[str, Any] = {
     "$schema": "https://flagd.dev/schema/v0/flags.json",

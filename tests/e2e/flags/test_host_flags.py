@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from edge import ControlPlane, Host, edgectl, steady
-from harness import Cluster, Node, cli, cli_env, main, wait_for
-from network import free_port
+from support.edge import ControlPlane, Host, edgectl, steady
+from support.harness import Cluster, Node, cli, cli_env, main, wait_for
+from support.network import free_port
 from agent.test_edge_fleet import enrol
 from flags.test_flags import FILE, RESET, define, set_flag
 

@@ -4,7 +4,7 @@ import os
 import time
 from typing import Any
 
-from harness import cli, cli_env, main, wait_for
+from support.harness import cli, cli_env, main, wait_for
 from flags.providers import DEFAULT, PROVIDERS, resolve
 from flags.test_flags import define, set_flag
 from flags.test_host_flags import PATH, Programs, cluster_and_host

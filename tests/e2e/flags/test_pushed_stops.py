@@ -8,11 +8,11 @@ import threading
 from collections.abc import Iterator
 from typing import Any
 
-from edge import Host
-from harness import Cluster, Node, main, wait_for
+from support.edge import Host
+from support.harness import Cluster, Node, main, wait_for
 from flags.test_flags import RESET, define
 from flags.test_second_stream import SWITCH, cart, change, cluster_with_switch, contact, wait_for_two_nodes
-from real_faults import stopped
+from support.real_faults import stopped
 
 Json = dict[str, Any]
 

@@ -7,12 +7,12 @@ import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from edge import Host, steady, text_of
-from harness import Cluster, Skip, cli, cli_env, main, wait_for
-from network import free_port
-from polls import outrun_agent_poll
-from real_faults import stopped
-from relay import Link
+from support.edge import Host, steady, text_of
+from support.harness import Cluster, Skip, cli, cli_env, main, wait_for
+from support.network import free_port
+from support.polls import outrun_agent_poll
+from support.real_faults import stopped
+from support.relay import Link
 from agent.test_edge_faults import small_folder
 from agent.test_edge_fleet import enrol
 from api.test_proxy import Site, printed, proxy

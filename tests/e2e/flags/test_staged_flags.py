@@ -3,9 +3,9 @@ import json
 import random
 import time
 
-from edge import Archive, Host, edgectl, steady, text_of
-from harness import Cluster, cli, cli_env, main, wait_for
-from network import free_port
+from support.edge import Archive, Host, edgectl, steady, text_of
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from support.network import free_port
 from agent.test_edge_fleet import fleet
 from flags.test_flags import Programs
 from rollout.test_release import describe, run, set_limits, versions

@@ -3,9 +3,9 @@ import contextlib
 import http.client
 import json
 
-from harness import PATIENCE_S, main
-from rivals import Autonomy
-from watchers import Hosts, activate_switch, ask
+from support.harness import PATIENCE_S, main
+from external.rivals import Autonomy
+from support.watchers import Hosts, activate_switch, ask
 
 CROWD = 300
 ALONE = 1  # a host without a second stream

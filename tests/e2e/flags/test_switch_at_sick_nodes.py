@@ -7,8 +7,8 @@ import os
 import re
 import signal
 
-from harness import Cluster, cli, cli_env, main, wait_for
-from real_faults import Fleet, unplugged
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from support.real_faults import Fleet, unplugged
 from cluster.test_sick_nodes import HANGS_MS, SickCluster, cart_at, conditions, host_at, set_sync_ms
 
 SWITCH = "/v1/kill-switches/DISABLE_NEW"

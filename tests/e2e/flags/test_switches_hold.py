@@ -3,10 +3,10 @@ import json
 import subprocess
 from typing import Any
 
-import hosts
-from harness import Cluster, Node, cli, cli_env, main, wait_for
-from real_faults import dropping
-from released import last_released
+from support import hosts
+from support.harness import Cluster, Node, cli, cli_env, main, wait_for
+from support.real_faults import dropping
+from support.released import last_released
 from cluster.test_clock import at
 from flags.test_flags import RESET, evaluate
 from flags.test_host_flags import cluster_and_host

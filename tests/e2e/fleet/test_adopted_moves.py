@@ -3,9 +3,9 @@ import contextlib
 import json
 import shutil
 
-from edge import Archive, edgectl
-from harness import cli, cli_env, main, wait_for
-from hosts import Host
+from support.edge import Archive, edgectl
+from support.harness import cli, cli_env, main, wait_for
+from support.hosts import Host
 from agent.test_edge_fleet import fleet
 from fleet.test_adoption import conditions, flags, offline, pack, wait_differences, wait_followed
 from rollout.test_release import describe, release, run, versions

@@ -10,9 +10,9 @@ import signal
 import subprocess
 import types
 
-from edge import Archive, Host, steady, text_of
-from harness import BIN, ROOT, cli, cli_env, main, make_records, wait_for
-from relay import Link
+from support.edge import Archive, Host, steady, text_of
+from support.harness import BIN, ROOT, cli, cli_env, main, make_records, wait_for
+from support.relay import Link
 from agent.test_edge_fleet import enrol, fleet
 from cluster.test_download import balancer
 from rollout.test_release import release, run, versions

@@ -13,10 +13,10 @@ import signal
 import subprocess
 import tarfile
 
-from edge import Archive, Host, add_file, edgectl, get, has_ended, manifest, text_of
-from harness import BIN, Cluster, cli, cli_env, main, wait_for
-from network import free_port
-from released import last_released
+from support.edge import Archive, Host, add_file, edgectl, get, has_ended, manifest, text_of
+from support.harness import BIN, Cluster, cli, cli_env, main, wait_for
+from support.network import free_port
+from support.released import last_released
 from rollout.test_monitor_hosts import visitors
 from rollout.test_release import release, run
 

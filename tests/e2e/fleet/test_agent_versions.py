@@ -4,9 +4,9 @@ import os
 import re
 import subprocess
 
-from edge import Archive
-from harness import BIN, ROOT, Cluster, Node, cli, cli_env, main, wait_for
-from terminal import Terminal
+from support.edge import Archive
+from support.harness import BIN, ROOT, Cluster, Node, cli, cli_env, main, wait_for
+from support.terminal import Terminal
 
 
 def report(node: Node, host: str, version: str | None) -> None:

@@ -5,9 +5,9 @@ import socket
 import tarfile
 import urllib.request
 
-from edge import Archive, Host, add_file, steady
-from harness import cli, cli_env, main, wait_for
-from redis_shop import environment_of
+from support.edge import Archive, Host, add_file, steady
+from support.harness import cli, cli_env, main, wait_for
+from services.redis_shop import environment_of
 from agent.test_edge_fleet import enrol
 from fleet.test_secret_scopes import PROD, open_site
 from rollout.test_release import release, versions

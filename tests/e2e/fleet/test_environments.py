@@ -4,12 +4,12 @@ import re
 import shutil
 import subprocess
 
-import staging
-from edge import Archive, Host, add_file, manifest, steady
-from harness import BIN, ROOT, Cluster, cli, main, wait_for
-from network import free_port
-from outages import FLAG
-from staging import PROD, STAGING
+from services import staging
+from support.edge import Archive, Host, add_file, manifest, steady
+from support.harness import BIN, ROOT, Cluster, cli, main, wait_for
+from support.network import free_port
+from services.outages import FLAG
+from services.staging import PROD, STAGING
 from agent.test_edge_fleet import enrol
 from fleet.test_adoption import as_printed
 from rollout.test_release import release, versions

@@ -4,9 +4,9 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
-from edge import edgectl
-from harness import Cluster, cli, cli_env, main, wait_for
-from hosts import Host
+from support.edge import edgectl
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from support.hosts import Host
 from flags.test_flags import RESET
 from flags.test_host_flags import cluster_and_host
 

@@ -8,10 +8,10 @@ import threading
 import time
 from typing import Any
 
-from gauges import wait_gauge
-from harness import Cluster, cli, cli_env, main, wait_for
-from hosts import Fleet, Host, Waiting
-from polls import outrun_poll
+from support.gauges import wait_gauge
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from support.hosts import Fleet, Host, Waiting
+from support.polls import outrun_poll
 
 STAGES = [{"stage_id": "canary", "target": {"labels": {"site": "lab"}}, "gates": [{"kind": "health"}, {"kind": "manual"}], "healthy_seconds": 1},
           {"stage_id": "all", "gates": [{"kind": "health"}], "healthy_seconds": 1}]

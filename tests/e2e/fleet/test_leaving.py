@@ -4,8 +4,8 @@ import shutil
 import signal
 import subprocess
 
-from edge import Host
-from harness import BIN, cli, cli_env, main, wait_for
+from support.edge import Host
+from support.harness import BIN, cli, cli_env, main, wait_for
 from agent.test_edge_fleet import fleet
 from fleet.test_adoption import offline
 from rollout.test_release import pack_rules, release, run, versions

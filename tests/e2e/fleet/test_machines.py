@@ -1,9 +1,9 @@
 """Pinned hosts, removal of an artifact, and cloned or replaced machines."""
 import shutil
 
-from edge import Archive, Host, manifest
-from harness import cli, cli_env, main, wait_for
-from network import free_port
+from support.edge import Archive, Host, manifest
+from support.harness import cli, cli_env, main, wait_for
+from support.network import free_port
 from agent.test_edge_fleet import fleet
 from rollout.test_release import pack_rules, release, run, versions
 

@@ -3,8 +3,8 @@ import json
 import signal
 import time
 
-from edge import Archive, Host, edgectl, text_of
-from harness import cli, cli_env, main, wait_for
+from support.edge import Archive, Host, edgectl, text_of
+from support.harness import cli, cli_env, main, wait_for
 from rollout.test_release import release, run
 from rollout.test_turns import Site, open_site
 from rollout.test_why import add_person

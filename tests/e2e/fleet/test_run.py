@@ -8,8 +8,8 @@ import signal
 import subprocess
 import threading
 
-from edge import Archive, Host, add_file, steady
-from harness import BIN, Cluster, cli, cli_env, main, wait_for
+from support.edge import Archive, Host, add_file, steady
+from support.harness import BIN, Cluster, cli, cli_env, main, wait_for
 from cluster.test_restore import make_backup, restore
 from fleet.test_secret_scopes import PROD, Site, open_site
 from rollout.test_release import release

@@ -3,10 +3,10 @@ import contextlib
 import json
 import re
 
-from edge import Archive, Host, add_file, steady
-from harness import Cluster, cli, cli_env, main, wait_for
-from redis_shop import environment_of
-from released import last_released
+from support.edge import Archive, Host, add_file, steady
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from services.redis_shop import environment_of
+from support.released import last_released
 from fleet.test_adoption import as_printed
 from fleet.test_settings import find_markers, watching
 from rollout.test_release import release, run, versions

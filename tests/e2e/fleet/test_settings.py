@@ -10,10 +10,10 @@ import signal
 import tarfile
 import threading
 
-import redis_shop
-from edge import Archive, get, steady
-from harness import ROOT, Cluster, cli, cli_env, main, wait_for
-from redis_shop import NEW, OLD, PROD, WRONG, environment_of
+from services import redis_shop
+from support.edge import Archive, get, steady
+from support.harness import ROOT, Cluster, cli, cli_env, main, wait_for
+from services.redis_shop import NEW, OLD, PROD, WRONG, environment_of
 from fleet.test_adoption import as_printed, offline, wait_differences, wait_followed
 from rollout.test_release import fleet, release, run, versions
 

@@ -8,10 +8,10 @@ import termios
 import time
 import tty
 
-from edge import Archive, Host
-from harness import Cluster, cli, cli_env, main, wait_for
-from redis_shop import PROD, environment_of
-from terminal import Terminal
+from support.edge import Archive, Host
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from services.redis_shop import PROD, environment_of
+from support.terminal import Terminal
 from agent.test_edge_fleet import enrol
 from rollout.test_release import release, run
 

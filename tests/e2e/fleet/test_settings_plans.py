@@ -7,10 +7,10 @@ import re
 import signal
 import time
 
-import redis_shop
-from edge import Archive, get, steady
-from harness import main, wait_for
-from redis_shop import NEW, OLD, PROD, environment_of
+from services import redis_shop
+from support.edge import Archive, get, steady
+from support.harness import main, wait_for
+from services.redis_shop import NEW, OLD, PROD, environment_of
 from fleet.test_adoption import as_printed
 from fleet.test_secret_scopes import open_site, secrets
 from fleet.test_settings import watching

@@ -5,8 +5,8 @@ import pathlib
 import subprocess
 import sys
 
-from edge import Archive, add_file
-from harness import BIN, cli, cli_env, main, wait_for
+from support.edge import Archive, add_file
+from support.harness import BIN, cli, cli_env, main, wait_for
 from fleet.test_secret_scopes import PROD, open_site
 from rollout.test_release import release
 

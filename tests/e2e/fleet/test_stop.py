@@ -4,8 +4,8 @@ import json
 import pathlib
 import subprocess
 
-from edge import Archive, add_file, edgectl, steady
-from harness import BIN, cli, cli_env, main, wait_for
+from support.edge import Archive, add_file, edgectl, steady
+from support.harness import BIN, cli, cli_env, main, wait_for
 from cluster.test_restore import make_backup, restore
 from fleet.test_secret_scopes import PROD, open_site
 from rollout.test_release import release, versions

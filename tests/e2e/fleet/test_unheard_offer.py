@@ -2,7 +2,7 @@
 import concurrent.futures
 import time
 
-from harness import Cluster, main, wait_for
+from support.harness import Cluster, main, wait_for
 
 
 def test_second_stream_brings_the_rollback_of_a_switch_whose_offer_was_replaced():

@@ -5,10 +5,10 @@ import os
 import signal
 from typing import Any
 
-from edge import Archive, get, manifest
-from harness import LEAD, Cluster, cli, cli_env, hinted_commands, main, wait_for
-from network import free_port
-from terminal import Terminal
+from support.edge import Archive, get, manifest
+from support.harness import LEAD, Cluster, cli, cli_env, hinted_commands, main, wait_for
+from support.network import free_port
+from support.terminal import Terminal
 from trail.test_alerts import Receiver
 from cluster.test_clock import at
 from agent.test_edge_fleet import fleet, publish

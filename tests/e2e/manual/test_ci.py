@@ -8,7 +8,7 @@ import re
 import signal
 import subprocess
 
-from harness import BIN, ROOT, cli_env, main, wait_for
+from support.harness import BIN, ROOT, cli_env, main, wait_for
 from rollout.test_policy import fleet_of
 from rollout.test_release import versions
 

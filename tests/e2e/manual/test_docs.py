@@ -13,12 +13,12 @@ import shlex
 import signal
 import subprocess
 
-from edge import Host
-from examples import check_output, shown_examples, tutorial_script
-from harness import BIN, ROOT, SECURE, Cluster, as_root, cli, cli_env, curl_with_token, main
-from network import free_port
+from support.edge import Host
+from support.examples import check_output, shown_examples, tutorial_script
+from support.harness import BIN, ROOT, SECURE, Cluster, as_root, cli, cli_env, curl_with_token, main
+from support.network import free_port
 from agent.test_edge_fleet import enrol
-from runbooks import in_a_checkout, unexplained_variables
+from support.runbooks import in_a_checkout, unexplained_variables
 
 GENERATED = {"docs/reference/cli.md"}
 TUTORIAL = {"docs/tutorial.md"}  # starts its own cluster: test_first_hour.py

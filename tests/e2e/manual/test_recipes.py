@@ -11,11 +11,11 @@ import subprocess
 import time
 import urllib.request
 
-from edge import steady
-from harness import PATIENCE_S, Skip, cli_env, main, wait_for
-from live_files import text_of
-from recipes import ADDRESSES, COMMAND_S, PAGE, SHARED, Recipe, accepts, repeating
-from unpacked import unpacked
+from support.edge import steady
+from support.harness import PATIENCE_S, Skip, cli_env, main, wait_for
+from support.live_files import text_of
+from services.recipes import ADDRESSES, COMMAND_S, PAGE, SHARED, Recipe, accepts, repeating
+from external.unpacked import unpacked
 
 PASSED_OVER_S = 25  # a host that doesn't answer within 15 s is passed over, which must not free the others
 SHOP = """import os, time

@@ -11,10 +11,10 @@ import subprocess
 import tarfile
 import tempfile
 
-from harness import BIN, ROOT, UP_BUILD, Cluster, cli, cli_env, curl_with_token, main, wait_for
-from network import free_base_port
-from runbooks import in_a_checkout
-from small_disk import fill, small_disk
+from support.harness import BIN, ROOT, UP_BUILD, Cluster, cli, cli_env, curl_with_token, main, wait_for
+from support.network import free_base_port
+from support.runbooks import in_a_checkout
+from support.small_disk import fill, small_disk
 
 PLAN = """plan_id: checkout-2.4.1
 artifact: {name: checkout, version: 2.4.1, previous_version: 2.4.0}

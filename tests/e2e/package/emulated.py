@@ -11,7 +11,7 @@ import re
 import shutil
 import subprocess
 
-from harness import ROOT, Skip, main, wait_for
+from support.harness import ROOT, Skip, main, wait_for
 from package.machine import fetch, need
 
 FOLDER, SYSROOT = ROOT / "build/tests-arm64", ROOT / "build/sysroot-arm64"

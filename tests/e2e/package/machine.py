@@ -14,7 +14,7 @@ import subprocess
 import tempfile
 import time
 
-from harness import Skip, wait_for
+from support.harness import Skip, wait_for
 
 # Kept between runs, for all checkouts: what debootstrap and apt have fetched. The roots are made anew each time.
 CACHE = pathlib.Path(os.environ.get("AUTONOMY_DEBIAN_CACHE", pathlib.Path.home() / ".cache/autonomy/debian"))

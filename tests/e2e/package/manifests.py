@@ -1,7 +1,7 @@
 """The examples of docs/containers.md, as data."""
 from typing import Any
 
-from harness import ROOT, Skip
+from support.harness import ROOT, Skip
 
 Json = dict[str, Any]
 EXAMPLES = ROOT / "docs/examples/containers"

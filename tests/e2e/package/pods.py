@@ -24,7 +24,7 @@ import threading
 from collections.abc import Iterable
 from typing import Any
 
-from harness import PATIENCE_S, ROOT, Skip, in_parallel, wait_for
+from support.harness import PATIENCE_S, ROOT, Skip, in_parallel, wait_for
 from package.machine import fetched, need
 from package.manifests import EXAMPLES, Json, documents, kubernetes_object
 

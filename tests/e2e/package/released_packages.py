@@ -11,9 +11,9 @@ import subprocess
 import sys
 import tempfile
 
-from harness import ROOT, Skip
+from support.harness import ROOT, Skip
 from package.machine import Machine
-from released import content, git
+from support.released import content, git
 
 NODE, AGENT = "autonomy", "autonomy-edge"
 TARGETS = {NODE: ("autonomy", "autonomyd", "autonomy_printed"), AGENT: ("edged", "edgectl")}

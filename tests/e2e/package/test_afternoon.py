@@ -7,9 +7,9 @@ import shutil
 import statistics
 from concurrent.futures import ThreadPoolExecutor
 
-from examples import example_files
-from harness import main, wait_for
-from live_files import text_of
+from support.examples import example_files
+from support.harness import main, wait_for
+from support.live_files import text_of
 from package.machine import Base, Machine, connect
 from package.released_packages import current_package
 

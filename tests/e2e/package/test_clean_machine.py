@@ -20,8 +20,8 @@ import unittest.mock
 from collections.abc import Iterator
 from typing import Any
 
-from examples import check_tutorial, tutorial_script
-from harness import ROOT, Skip, main, wait_for
+from support.examples import check_tutorial, tutorial_script
+from support.harness import ROOT, Skip, main, wait_for
 from package.machine import CACHE, NO_SYSTEMD, Machine, connect, fetch, fetched, mirror, need, place
 from package.pods import configure_podman
 

@@ -12,7 +12,7 @@ import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import ROOT, main, wait_for
+from support.harness import ROOT, main, wait_for
 from package.manifests import kubernetes_object, parse
 from package.pods import NAMESPACE, Client, Compose, StatefulSet, isolate, run
 

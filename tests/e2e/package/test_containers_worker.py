@@ -7,7 +7,7 @@ import json
 import re
 import shutil
 
-from harness import ROOT, main, wait_for
+from support.harness import ROOT, main, wait_for
 from package.machine import Base, Machine
 from package.manifests import EXAMPLES
 from package.test_edge_package import CONFIG, build

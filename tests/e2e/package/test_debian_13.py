@@ -2,7 +2,7 @@
 import re
 import subprocess
 
-from harness import ROOT, Skip, main
+from support.harness import ROOT, Skip, main
 from package.machine import need
 from package.test_clean_machine import follow_the_readme
 

@@ -6,10 +6,10 @@ import json
 import pathlib
 import shutil
 
-from edge import Archive, manifest
-from harness import PEOPLE, Cluster, cli, cli_env, main, wait_for
+from support.edge import Archive, manifest
+from support.harness import PEOPLE, Cluster, cli, cli_env, main, wait_for
 from package.machine import Base, Machine
-from released import releases
+from support.released import releases
 from package.released_packages import AGENT, current_package, install_unattended, released_package
 
 CONFIG, TOKEN = "/etc/autonomy/edged.yaml", "/etc/autonomy/edged.token"

@@ -8,7 +8,7 @@ import subprocess
 import tempfile
 from typing import Iterator, Sequence
 
-from harness import BIN, PATIENCE_S, Cluster, Skip, cli, cli_env, main, wait_for
+from support.harness import BIN, PATIENCE_S, Cluster, Skip, cli, cli_env, main, wait_for
 
 EVERYWHERE = "data_dir: /var/lib/x\nbootstrap: true\ninsecure: true\napi: {listen: '0.0.0.0:7101'}\nwire: {listen: '[::]:7201'}\n"
 

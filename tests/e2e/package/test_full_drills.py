@@ -2,7 +2,7 @@
 import json
 import re
 
-from harness import ROOT, main
+from support.harness import ROOT, main
 from package.test_afternoon import shell, site
 
 

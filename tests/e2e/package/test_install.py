@@ -9,8 +9,8 @@ import subprocess
 import tempfile
 import threading
 
-from harness import BIN, ROOT, Cluster, Skip, cli, cli_env, in_parallel, main
-from terminal import Terminal
+from support.harness import BIN, ROOT, Cluster, Skip, cli, cli_env, in_parallel, main
+from support.terminal import Terminal
 
 BUILD = BIN.parent
 

@@ -14,9 +14,9 @@ import tarfile
 import tempfile
 import time
 
-from edge import steady
-from harness import ROOT, main, wait_for
-from live_files import text_of
+from support.edge import steady
+from support.harness import ROOT, main, wait_for
+from support.live_files import text_of
 from package.machine import Machine, connect, plug_in
 from package.test_afternoon import base_with, form_cluster, shell, write_files
 from package.released_packages import current_package

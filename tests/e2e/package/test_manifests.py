@@ -11,10 +11,10 @@ import tempfile
 from collections.abc import Iterator
 from typing import Any
 
-from harness import BIN, Security, Skip, cli, main
+from support.harness import BIN, Security, Skip, cli, main
 from package.manifests import EXAMPLES, Json, documents, kubernetes_object
-from npm import node_modules
-from unpacked import unpacked
+from external.npm import node_modules
+from external.unpacked import unpacked
 
 
 def faults(schema: Json, document: Json) -> list[str]:

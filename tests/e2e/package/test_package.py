@@ -15,13 +15,13 @@ import subprocess
 import tempfile
 import threading
 
-from examples import check_tutorial, tutorial_script
-from harness import BIN, ROOT, Skip, in_parallel, main, wait_for
+from support.examples import check_tutorial, tutorial_script
+from support.harness import BIN, ROOT, Skip, in_parallel, main, wait_for
 from package.machine import NO_SYSTEMD, Base, Machine, connect
 from package.test_tarball import follow_tarball_page
-from released import releases
+from support.released import releases
 from package.released_packages import NODE, current_package, install_unattended, released_package
-from runbooks import HEALTHY, HOME, THREE_VOTERS, Shell, add_operator, follow_runbooks
+from support.runbooks import HEALTHY, HOME, THREE_VOTERS, Shell, add_operator, follow_runbooks
 
 URL = "http://127.0.0.1:7101"
 CLI = {"AUTONOMY_ORCHESTRATOR_URL": URL, "AUTONOMY_OPERATOR": "tester@example.com", "AUTONOMY_ASSUME_YES": "1"}

@@ -11,11 +11,11 @@ import shutil
 import subprocess
 import tempfile
 
-from harness import ROOT, main, wait_for
+from support.harness import ROOT, main, wait_for
 from package.machine import Base, Machine, connect
 from package.released_packages import current_package
-from runbooks import HOME, THREE_VOTERS, USER, Shell, add_operator
-from unpacked import unpacked
+from support.runbooks import HOME, THREE_VOTERS, USER, Shell, add_operator
+from external.unpacked import unpacked
 
 PAGE = (ROOT / "docs/provisioning.md").read_text()
 *BY_HAND, FOR_AUTOSCALING = re.findall(r"^<!-- on: ([^\n]*) -->\n```sh\n(.*?)^```", PAGE, re.M | re.S)

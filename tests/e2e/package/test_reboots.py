@@ -4,13 +4,13 @@ import os
 import re
 import subprocess
 
-from examples import example_files
-from harness import ROOT, main, wait_for
-from live_files import text_of
+from support.examples import example_files
+from support.harness import ROOT, main, wait_for
+from support.live_files import text_of
 from package.machine import Machine, plug_in
 from manual.test_recipes import SHOP
 from package.test_afternoon import serve, shell, site, write_files
-from recipes import PAGE, repeating
+from services.recipes import PAGE, repeating
 
 LOOP, = re.findall(r"^for host in .*?^done\n", (ROOT / "docs/edge.md").read_text(), re.M | re.S)
 RECIPE = PAGE.split("\n## gunicorn behind HAProxy\n")[1].split("\n## ")[0]

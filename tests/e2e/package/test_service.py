@@ -16,7 +16,7 @@ import tempfile
 import threading
 import time
 
-from harness import BIN, ROOT, Cluster, Skip, main, wait_for
+from support.harness import BIN, ROOT, Cluster, Skip, main, wait_for
 
 WATCHDOG_S = 2.0
 EXPOSURE_MAX = 11  # tenths, of systemd-analyze security; it was that when this was written

@@ -7,8 +7,8 @@ import subprocess
 import tempfile
 import unittest.mock
 
-from examples import check_tutorial, tutorial_script
-from harness import ROOT, Skip, main
+from support.examples import check_tutorial, tutorial_script
+from support.harness import ROOT, Skip, main
 from package.machine import need
 from package.pods import configure_podman
 

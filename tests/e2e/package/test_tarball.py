@@ -11,11 +11,11 @@ import tempfile
 import types
 
 from package.emulated import emulated
-from harness import ROOT, main, wait_for
+from support.harness import ROOT, main, wait_for
 from package.machine import CACHE, Machine, connect, fetch, mirror, need, place
 from package.released_packages import current_package
-from runbooks import HOME, Shell, add_operator
-from unpacked import unpacked
+from support.runbooks import HOME, Shell, add_operator
+from external.unpacked import unpacked
 
 # That processor has no pointer authentication, which is very slow to emulate.
 ENTER = """ip link set lo up

@@ -2,8 +2,8 @@
 import hashlib
 from typing import Any
 
-from harness import LEAD, Cluster, Node, main, wait_for
-from hosts import Fleet
+from support.harness import LEAD, Cluster, Node, main, wait_for
+from support.hosts import Fleet
 
 Json = dict[str, Any]
 RECOVER = "/v1/rollouts/p/recover"

@@ -5,7 +5,7 @@ import subprocess
 import tarfile
 import tempfile
 
-from harness import BIN, main
+from support.harness import BIN, main
 
 
 class Project:

@@ -2,8 +2,8 @@
 import contextlib
 import json
 
-from edge import Host
-from harness import Cluster, cli, cli_env, main
+from support.edge import Host
+from support.harness import Cluster, cli, cli_env, main
 from agent.test_edge_fleet import enrol, fleet
 from rollout.test_release import pack_rules, release, run, versions
 

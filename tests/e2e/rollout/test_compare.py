@@ -2,8 +2,8 @@
 import json
 import sys
 
-from edge import Archive, add_file, text_of
-from harness import cli, cli_env, main, wait_for
+from support.edge import Archive, add_file, text_of
+from support.harness import cli, cli_env, main, wait_for
 from agent.test_edge_fleet import fleet
 from rollout.test_release import describe, release, run, versions
 

@@ -10,8 +10,8 @@ import threading
 from collections.abc import Iterator
 from typing import Any
 
-from edge import Archive, Host, add_file, edgectl, get
-from harness import ROOT, Cluster, Skip, cli, cli_env, main, wait_for
+from support.edge import Archive, Host, add_file, edgectl, get
+from support.harness import ROOT, Cluster, Skip, cli, cli_env, main, wait_for
 from agent.test_edge_fleet import fleet
 from rollout.test_release import describe, release, run, versions
 from rollout.test_signs import give_port, read_status

@@ -1,6 +1,6 @@
 """Rollbacks that name no pace, and ordinary plans that set no limit. The workers write down when they serve."""
-from harness import Cluster, main, wait_for
-from released import last_released
+from support.harness import Cluster, main, wait_for
+from support.released import last_released
 from fleet.test_hosts import act
 from rollout.test_release import describe, run
 from rollout.test_safeguards import fleet_founded_by, read_trail

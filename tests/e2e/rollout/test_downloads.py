@@ -3,8 +3,8 @@ import contextlib
 import re
 import signal
 
-from edge import Host
-from harness import BIN, Cluster, cli, cli_env, main, wait_for
+from support.edge import Host
+from support.harness import BIN, Cluster, cli, cli_env, main, wait_for
 from agent.test_edge_fleet import enrol
 from rollout.test_release import versions
 from rollout.test_uploads import MIB, pack_large, stored, wait_everywhere

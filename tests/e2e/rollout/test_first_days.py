@@ -3,9 +3,9 @@ import os
 import shutil
 import sys
 
-from edge import Archive, Host, add_file, edgectl, manifest
-from harness import BIN, Cluster, cli, cli_env, in_parallel, main, wait_for
-from network import free_port
+from support.edge import Archive, Host, add_file, edgectl, manifest
+from support.harness import BIN, Cluster, cli, cli_env, in_parallel, main, wait_for
+from support.network import free_port
 from agent.test_edge_confine import AS_USER, NOBODY
 from agent.test_edge_fleet import enrol, fleet
 from rollout.test_release import release, run, versions

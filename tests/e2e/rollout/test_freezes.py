@@ -1,6 +1,6 @@
 """A kill switch stops releases, and rollbacks always pass."""
-from edge import Host
-from harness import cli, cli_env, main, wait_for
+from support.edge import Host
+from support.harness import cli, cli_env, main, wait_for
 from agent.test_edge_fleet import enrol, fleet
 from rollout.test_release import describe, pack_rules, release, run, versions
 from rollout.test_release_guards import active_switches, write_plan

@@ -5,10 +5,10 @@ import random
 import sqlite3
 import time
 
-import edge
-from edge import Archive, Host, edgectl, text_of
-from examples import example_files
-from harness import cli, cli_env, main, wait_for
+from support import edge
+from support.edge import Archive, Host, edgectl, text_of
+from support.examples import example_files
+from support.harness import cli, cli_env, main, wait_for
 from agent.test_edge_fleet import enrol, fleet
 from rollout.test_release import release, run, set_limits, versions
 

@@ -2,8 +2,8 @@
 import json
 import time
 
-from edge import Archive, steady
-from harness import cli, cli_env, main, wait_for
+from support.edge import Archive, steady
+from support.harness import cli, cli_env, main, wait_for
 from rollout.test_release import describe, release, run, versions
 from rollout.test_release_guards import write_plan
 from rollout.test_undo import open_shop

@@ -6,7 +6,7 @@ import statistics
 import subprocess
 import time
 
-from harness import BIN, Cluster, main, wait_for
+from support.harness import BIN, Cluster, main, wait_for
 from fleet.test_hosts import act
 
 HOSTS = int(os.environ.get("PLAN_HOSTS", "100000"))

@@ -6,7 +6,7 @@ import threading
 import time
 from typing import Any
 
-from harness import Answer, Cluster, cli, cli_env, main, wait_for
+from support.harness import Answer, Cluster, cli, cli_env, main, wait_for
 
 SETTINGS = {"interval_ms": 900, "watch_ms": 5000}
 LONG_WATCH_MS = 600_000  # for a watch that something other than its time is to end

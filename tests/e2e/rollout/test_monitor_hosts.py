@@ -8,9 +8,9 @@ import threading
 from collections.abc import Iterator
 from typing import Any
 
-from edge import Archive, edgectl, get, manifest
-from harness import Cluster, cli, cli_env, main, wait_for
-from network import free_port
+from support.edge import Archive, edgectl, get, manifest
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from support.network import free_port
 from agent.test_edge_fleet import fleet, publish
 
 MONITOR = {"interval_ms": 900, "watch_ms": 5000, "switch": "none"}

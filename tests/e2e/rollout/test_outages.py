@@ -6,9 +6,9 @@ import json
 import pathlib
 import signal
 
-from edge import Archive, Host, text_of
-from harness import BIN, Cluster, cli, cli_env, main, wait_for
-from released import last_released, releases
+from support.edge import Archive, Host, text_of
+from support.harness import BIN, Cluster, cli, cli_env, main, wait_for
+from support.released import last_released, releases
 from agent.test_edge_fleet import enrol
 from rollout.test_release import describe, release, run
 from upgrade.test_upgrade import upgrade

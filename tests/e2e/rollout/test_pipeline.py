@@ -7,9 +7,9 @@ import os
 import random
 import threading
 
-from edge import Archive, Host, get
-from harness import Cluster, cli, cli_env, main, wait_for
-from network import free_port
+from support.edge import Archive, Host, get
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from support.network import free_port
 from rollout.test_monitor_hosts import visitors
 
 COMMITS = int(os.environ.get("PIPELINE_COMMITS", "20"))

@@ -1,7 +1,7 @@
 """What plans do to a fleet, typed as an operator types it: what surprises at three in the morning has its right value here."""
 from typing import Any
 
-from harness import SECURE, Cluster, as_nobody, cli, cli_env, main, wait_for
+from support.harness import SECURE, Cluster, as_nobody, cli, cli_env, main, wait_for
 
 
 class Fleet:

@@ -4,9 +4,9 @@ import json
 import re
 import time
 
-from edge import Archive, Host, steady
-from harness import LEAD, Cluster, cli, cli_env, main, wait_for
-from issuer import Signer
+from support.edge import Archive, Host, steady
+from support.harness import LEAD, Cluster, cli, cli_env, main, wait_for
+from external.issuer import Signer
 from agent.test_edge_fleet import enrol
 from rollout.test_release import describe, pack_rules, release, run, versions
 from rollout.test_release_guards import write_plan

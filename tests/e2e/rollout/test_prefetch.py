@@ -4,14 +4,14 @@ import json
 import os
 import shutil
 
-from edge import Archive, Host, add_file, manifest
-from harness import Cluster, main, wait_for
+from support.edge import Archive, Host, add_file, manifest
+from support.harness import Cluster, main, wait_for
 from agent.test_edge_fleet import enrol
-from rivals import NUMBERS
+from external.rivals import NUMBERS
 from rollout.test_downloads import count_chunks
 from rollout.test_release import describe, pack_rules, release, set_limits, versions
 from rollout.test_uploads import pack_large
-from watchers import ask
+from support.watchers import ask
 
 FETCHED = "unit fetched ahead of its turn artifact=rules version=2"
 SEAL = ""  # in list_files(), since a seal is named by its digest alone

@@ -4,8 +4,8 @@ import json
 import re
 import subprocess
 
-from harness import main, wait_for
-from network import free_port
+from support.harness import main, wait_for
+from support.network import free_port
 from agent.test_edge_fleet import fleet
 from api.test_prometheus import program
 from rollout.test_monitor_hosts import visitors

@@ -8,11 +8,11 @@ import threading
 import time
 from collections.abc import Iterator
 
-from edge import Archive, manifest
-from harness import Cluster, cli, cli_env, main, wait_for
-from hosts import Waiting
-from network import free_port
-from promtool import promtool
+from support.edge import Archive, manifest
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from support.hosts import Waiting
+from support.network import free_port
+from external.promtool import promtool
 from api.test_prometheus import program
 from rollout.test_release import release
 from rollout.test_release_guards import write_plan

@@ -7,8 +7,8 @@ import sys
 import threading
 import time
 
-from edge import Archive, add_file, steady, text_of
-from harness import cli, cli_env, main, wait_for
+from support.edge import Archive, add_file, steady, text_of
+from support.harness import cli, cli_env, main, wait_for
 from agent.test_edge_fleet import fleet
 from flags.test_staged_flags import define, stored
 from rollout.test_monitor_hosts import get

@@ -2,9 +2,9 @@
 import json
 import subprocess
 
-from edge import Archive, add_file, edgectl, manifest, text_of
-from harness import BIN, cli, cli_env, main, wait_for
-from network import free_port
+from support.edge import Archive, add_file, edgectl, manifest, text_of
+from support.harness import BIN, cli, cli_env, main, wait_for
+from support.network import free_port
 from agent.test_edge_fleet import fleet
 from agent.test_edge_updates import set_window
 from rollout.test_monitor_hosts import visitors

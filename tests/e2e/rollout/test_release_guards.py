@@ -3,9 +3,9 @@ import os
 import pty
 import subprocess
 
-from edge import Archive, ending_manifest, get, manifest
-from harness import BIN, cli, cli_env, main, wait_for
-from network import free_port
+from support.edge import Archive, ending_manifest, get, manifest
+from support.harness import BIN, cli, cli_env, main, wait_for
+from support.network import free_port
 from agent.test_edge_fleet import fleet
 from rollout.test_monitor_hosts import visitors
 from rollout.test_release import describe, pack_rules, release, run, set_limits, versions

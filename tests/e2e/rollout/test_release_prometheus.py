@@ -14,10 +14,10 @@ import tempfile
 import threading
 import time
 
-from examples import example_files
-from harness import Cluster, main, wait_for
-from network import free_port
-from openapi import Document
+from support.examples import example_files
+from support.harness import Cluster, main, wait_for
+from support.network import free_port
+from support.openapi import Document
 from agent.test_edge_fleet import fleet
 from api.test_prometheus import program
 from rollout.test_release import describe, pack_rules, release, run, versions

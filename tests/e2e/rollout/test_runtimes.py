@@ -7,8 +7,8 @@ import subprocess
 import threading
 import time
 
-from edge import Archive, add_file, get
-from harness import Skip, cli, cli_env, main
+from support.edge import Archive, add_file, get
+from support.harness import Skip, cli, cli_env, main
 from agent.test_edge_fleet import fleet
 from rollout.test_release import release, versions
 from rollout.test_signs import give_port

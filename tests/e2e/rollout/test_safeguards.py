@@ -3,9 +3,9 @@ Each story runs at the newest level, and at the last release's."""
 import contextlib
 import json
 
-from edge import Archive, Host
-from harness import Cluster, cli, cli_env, in_parallel, main, wait_for
-from released import last_released
+from support.edge import Archive, Host
+from support.harness import Cluster, cli, cli_env, in_parallel, main, wait_for
+from support.released import last_released
 from agent.test_edge_fleet import enrol, on_record
 from flags.test_staged_flags import define, expect, install, stored
 from rollout.test_release import describe, pack_rules, release, run, set_limits, versions

@@ -4,9 +4,9 @@ import json
 import sys
 import time
 
-from edge import Archive, add_file
-from harness import cli, cli_env, main, wait_for
-from network import free_port
+from support.edge import Archive, add_file
+from support.harness import cli, cli_env, main, wait_for
+from support.network import free_port
 from agent.test_edge_fleet import fleet
 from flags.test_staged_flags import define, values
 from rollout.test_monitor_hosts import visitors

@@ -4,10 +4,10 @@ import json
 import signal
 import time
 
-from edge import Archive, Host, steady, text_of
-from harness import cli, cli_env, main, wait_for
-from network import free_port
-from real_faults import stopped
+from support.edge import Archive, Host, steady, text_of
+from support.harness import cli, cli_env, main, wait_for
+from support.network import free_port
+from support.real_faults import stopped
 from agent.test_edge_fleet import fleet
 from agent.test_edge_updates import set_window
 from flags.test_second_stream import contact

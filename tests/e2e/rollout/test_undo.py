@@ -4,9 +4,9 @@ import json
 import re
 import shlex
 
-from edge import Archive, Host, get, manifest, text_of
-from harness import Cluster, cli, cli_env, main, wait_for
-from network import free_port
+from support.edge import Archive, Host, get, manifest, text_of
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from support.network import free_port
 from agent.test_edge_fleet import enrol
 from rollout.test_release import describe, run
 from rollout.test_safeguards import preview

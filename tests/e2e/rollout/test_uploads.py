@@ -8,9 +8,9 @@ import subprocess
 import tarfile
 import time
 
-from edge import Archive, Host, add_file, manifest
-from harness import BIN, Cluster, Skip, cli, cli_env, main, wait_for
-from resident import peak_mib, without_huge_pages
+from support.edge import Archive, Host, add_file, manifest
+from support.harness import BIN, Cluster, Skip, cli, cli_env, main, wait_for
+from support.resident import peak_mib, without_huge_pages
 from agent.test_edge_fleet import enrol, fleet
 from rollout.test_release import pack_rules, release, run, versions
 

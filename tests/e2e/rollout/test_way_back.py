@@ -1,6 +1,6 @@
 """A host's side of a rollback, its drains and its retries, with real agents. Workers and hooks write down what they do."""
-from edge import Archive, steady, text_of
-from harness import main, wait_for
+from support.edge import Archive, steady, text_of
+from support.harness import main, wait_for
 from agent.test_edge_fleet import fleet
 from rollout.test_release import release, run, set_limits, versions
 

@@ -4,9 +4,9 @@ import json
 import signal
 from typing import Any
 
-from edge import Archive, text_of
-from harness import Cluster, cli, cli_env, main, wait_for
-from network import free_port
+from support.edge import Archive, text_of
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from support.network import free_port
 from agent.test_edge_fleet import fleet
 from rollout.test_release import describe, release, run, versions
 from rollout.test_turns import open_site

@@ -5,9 +5,9 @@ import subprocess
 import sys
 import tarfile
 
-from harness import BIN, ROOT, Cluster
-from network import isolate
-from released import releases
+from support.harness import BIN, ROOT, Cluster
+from support.network import isolate
+from support.released import releases
 
 SIMULATOR_SEEDS = range(1, 41)
 

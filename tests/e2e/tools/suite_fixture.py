@@ -9,7 +9,7 @@ import sys
 import tempfile
 from unittest import mock
 
-from harness import BIN, ROOT
+from support.harness import BIN, ROOT
 
 sys.path.insert(0, str(ROOT / "tests/suite"))
 import changes  # noqa: E402

@@ -7,8 +7,8 @@ import statistics
 import subprocess
 import time
 
-from harness import in_parallel, main, wait_for
-from rivals import NUMBERS, Autonomy, Etcd, commit_once, find_leader
+from support.harness import in_parallel, main, wait_for
+from external.rivals import NUMBERS, Autonomy, Etcd, commit_once, find_leader
 
 SLOW_SYNCS = ["strace", "-f", "-qq", "-e", "trace=fsync,fdatasync", "-e", "status=none", "-e", "signal=none",
               "-e", "inject=fsync,fdatasync:delay_enter=400ms", "-p"]  # etcd makes its system calls itself, so nothing can be preloaded

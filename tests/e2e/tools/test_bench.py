@@ -12,9 +12,9 @@ import tempfile
 import threading
 import urllib.request
 
-from harness import BIN, PRESET, ROOT, Cluster, Skip, main, wait_for
-from network import free_port
-from released import last_released, releases
+from support.harness import BIN, PRESET, ROOT, Cluster, Skip, main, wait_for
+from support.network import free_port
+from support.released import last_released, releases
 
 WORKLOADS = ("flag-set", "plan-create", "read", "stale-read", "mixed")
 

@@ -9,8 +9,8 @@ import sys
 import tempfile
 import types
 
-from edge import listens
-from harness import BIN, ROOT, Skip, main, wait_for
+from support.edge import listens
+from support.harness import BIN, ROOT, Skip, main, wait_for
 
 sys.path.insert(0, str(ROOT / "chaos/faults"))
 import fleet  # pylint: disable=wrong-import-position

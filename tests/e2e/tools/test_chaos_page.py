@@ -10,7 +10,7 @@ import shutil
 import subprocess
 import tempfile
 
-from harness import BIN, ROOT, Skip, main
+from support.harness import BIN, ROOT, Skip, main
 
 PLANT = "</script><script>alert(1)</script><!--<script>\u202egnp.exe\u0085\x1b[2J&lt;"
 SHOWN = r"</script><script>alert(1)</script><!--<script>\u202egnp.exe\u0085\u001b[2J&lt;"

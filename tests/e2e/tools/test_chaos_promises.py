@@ -4,7 +4,7 @@ import sys
 import tempfile
 from unittest import mock
 
-from harness import BIN, ROOT, main
+from support.harness import BIN, ROOT, main
 
 sys.path.insert(0, str(ROOT / "chaos/faults"))
 import promises  # noqa: E402

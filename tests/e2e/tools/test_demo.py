@@ -3,8 +3,8 @@ import pathlib
 import subprocess
 import tempfile
 
-from harness import ROOT, main
-from network import free_base_port
+from support.harness import ROOT, main
+from support.network import free_base_port
 
 
 def demo(*words: str) -> str:

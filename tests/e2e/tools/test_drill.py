@@ -7,7 +7,7 @@ import sys
 import tempfile
 from contextlib import contextmanager
 
-from harness import BIN, ROOT, main
+from support.harness import BIN, ROOT, main
 
 sys.path.insert(0, str(ROOT / "chaos/faults"))
 import world  # pylint: disable=wrong-import-position

@@ -7,7 +7,7 @@ import random
 import subprocess
 import sys
 
-from harness import BIN, ROOT, SEED, main
+from support.harness import BIN, ROOT, SEED, main
 
 # What decides something at the next start is played each time; of the others some, as long as there is time.
 ALWAYS = ["backup-offline", "force-quorum", "activate-here", "relay-receiver", "agent-activate"]

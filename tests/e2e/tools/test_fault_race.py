@@ -9,11 +9,11 @@ import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import BIN, cli_env, main, wait_for
-from network import free_port
-from real_faults import NUMBERS, Fleet, full, killed, marked, slow_disk, stopped, unplugged, wait_for_text
-from rivals import ask
-from unpacked import unpacked
+from support.harness import BIN, cli_env, main, wait_for
+from support.network import free_port
+from support.real_faults import NUMBERS, Fleet, full, killed, marked, slow_disk, stopped, unplugged, wait_for_text
+from external.rivals import ask
+from external.unpacked import unpacked
 from api.test_proxy import Site, printed, proxy
 from cluster.test_sick_nodes import DEFAULT_TIMEOUT
 

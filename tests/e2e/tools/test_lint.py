@@ -6,11 +6,11 @@ import subprocess
 import sys
 import tempfile
 
-from harness import BIN, ROOT, main
-from npm import node_modules
+from support.harness import BIN, ROOT, main
+from external.npm import node_modules
 
 COPIED = ".clang-tidy base/arena.c tools/lib.sh node/console tests/tidy tests/npm " + " ".join(
-    f"tests/e2e/{name}.py" for name in ("npm", "harness", "network", "settings"))
+    f"tests/e2e/{name}.py" for name in ("external/npm", "support/harness", "support/network", "support/settings"))
 UNTYPED = "export const twice = (n) => 2 * n;\n"
 NEW = {
     "node/console/good.js": 'import { clock } from "./words.js";\n/** @param {number} ms */\nexport const at = (ms) => clock(ms) + origin;\n',

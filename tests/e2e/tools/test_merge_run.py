@@ -5,7 +5,7 @@ import os
 import re
 from unittest import mock
 
-from harness import BIN, main
+from support.harness import BIN, main
 from suite_fixture import by_name, changes, checkout, commit, plan, plan_jobs, run_scripts, suite, tiers, write, write_release
 
 import budget
@@ -80,6 +80,8 @@ def test_each_folder_has_its_subjects():
                         ("docs/proxy.md", "manual interop"), ("README.md", "manual"), ("fsm/rollout/README.md", ""),
                         ("base/levels.h,tests/unit/a.c", "upgrade upgrades *"), ("tests/e2e/api/test_burst.py", "e2e/api/test_burst api")):
         assert subjects.list_subjects(path.split(",")) == {name.replace("*", subjects.EVERY_SUBJECT) for name in names.split()}, path
+    for path in "support/harness.py", "external/npm.py", "services/outages.py":
+        assert subjects.EVERY_SUBJECT in subjects.find_subjects(f"tests/e2e/{path}"), path
     rows = tiers.read_rows(tiers.TABLE.read_text())
     named = {name for _, names in subjects.ROWS for name in names} - {subjects.EVERY_SUBJECT}
     assert named <= {subjects.subject_of(row) for row in rows if plan.is_end_to_end(row)}, "a row names a subject that has no test"

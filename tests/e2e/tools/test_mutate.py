@@ -6,7 +6,7 @@ import subprocess
 import tempfile
 import types
 
-from harness import ROOT, main
+from support.harness import ROOT, main
 
 mutate = types.SimpleNamespace(**runpy.run_path(str(ROOT / "tools/mutate")))
 SOURCE = r"""#include <stdio.h>

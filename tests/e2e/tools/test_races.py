@@ -7,13 +7,13 @@ import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from edge import Archive, Host, add_file, text_of
-from harness import BIN, cli, cli_env, main, wait_for
-from released import last_released
-from rivals import NUMBERS, Autonomy, Etcd, commit_once, find_leader
+from support.edge import Archive, Host, add_file, text_of
+from support.harness import BIN, cli, cli_env, main, wait_for
+from support.released import last_released
+from external.rivals import NUMBERS, Autonomy, Etcd, commit_once, find_leader
 from rollout.test_downloads import MIB, download, downloading_fleet, upload
 from tools.two_connections import Agents
-from watchers import FlagChanges, Hosts, Streams, Watches, activate_switch, ask, define_switch, resident_kb
+from support.watchers import FlagChanges, Hosts, Streams, Watches, activate_switch, ask, define_switch, resident_kb
 
 TURNS = int(os.environ.get("RACE_TURNS", "5"))
 WATCHERS = int(os.environ.get("RACE_WATCHERS", "10000"))

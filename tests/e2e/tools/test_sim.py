@@ -2,7 +2,7 @@
 import re
 import subprocess
 
-from harness import BIN, ROOT, Skip, main
+from support.harness import BIN, ROOT, Skip, main
 
 
 def sim(*arguments, binary=BIN / "sim", timeout_s=300):

@@ -6,11 +6,11 @@ import statistics
 import subprocess
 import time
 
-from harness import ROOT, Cluster, Node, main, wait_for
-from released import git, last_release, last_released
-from resident import without_huge_pages
-from rivals import Autonomy
-from watchers import Hosts, resident_kb
+from support.harness import ROOT, Cluster, Node, main, wait_for
+from support.released import git, last_release, last_released
+from support.resident import without_huge_pages
+from external.rivals import Autonomy
+from support.watchers import Hosts, resident_kb
 
 HOSTS = 2700
 AT_LEAST = "0.85"  # of the release's operations a second, in one of three rounds

@@ -8,8 +8,8 @@ import sys
 import tempfile
 from unittest import mock
 
-from harness import BIN, ROOT, Skip, main
-from network import can_isolate, free_port
+from support.harness import BIN, ROOT, Skip, main
+from support.network import can_isolate, free_port
 from suite_fixture import by_name, changes, checkout, commit, gate, jobs, plan, plan_jobs, run_scripts, tiers, write
 
 TABLE = "unit/* ordinary 1\ne2e/test_a quick 5\ne2e/test_a:test_slow long 50\ne2e/test_a:test_big sizes 90 N=9\n"
@@ -25,7 +25,7 @@ def refusal(table, programs):
 
 
 def run_program(text, *arguments, **variables):
-    script = f"import os, signal, socket, harness\n{text}\nharness.main(globals())"
+    script = f"import os, signal, socket\nfrom support import harness\n{text}\nharness.main(globals())"
     return subprocess.run([sys.executable, "-c", script, *arguments], cwd=ROOT / "tests/e2e", env={**os.environ, **variables},
                           capture_output=True, text=True, timeout=60, check=False)
 
@@ -103,7 +103,7 @@ def test_gate_repeats_only_what_a_commit_concerns():
         names += ["e2e/test_page", "tidy/docs"]
         assert run_gate() == names[1:] and run_gate() == []
         for path, repeated in (("docs/page.md", names[1:]), ("docs/runbooks/quorum-loss.md", names), ("fsm/fsm.c", names),
-                               ("tests/e2e/test_other.py", names[2:]), ("tests/e2e/harness.py", names),
+                               ("tests/e2e/test_other.py", names[2:]), ("tests/e2e/support/harness.py", names),
                                ("tests/e2e/api/test_proxy.py", names[1:])):
             write(path)
             assert run_gate() == names and not gate.PASSED.exists(), "a change that isn't committed"
@@ -142,7 +142,7 @@ def test_shell_settings_reach_no_test():
         shell = {"AUTONOMY_OPERATOR": "me", "EDGED_SOCKET": f"{home}/ctl.sock", "AUTONOMY_ORCHESTRATOR_URL": url}
         for variables in shell, {"HOME": home}, {"XDG_CONFIG_HOME": str(config)}:
             git = "" if variables is shell else "git config --get-all user.name | grep Kept && "
-            program = f"import os, sys, harness; sys.exit(bool(os.system({git + check!r})))"
+            program = f"import os, sys; from support import harness; sys.exit(bool(os.system({git + check!r})))"
             ended = subprocess.run([sys.executable, "-c", program], cwd=ROOT / "tests/e2e", env={**os.environ, **variables}, check=False)
             assert ended.returncode == 0, variables
             with checkout(), mock.patch.dict(os.environ, variables):

@@ -8,9 +8,9 @@ import subprocess
 import tempfile
 import urllib.request
 
-from harness import BIN, ROOT, UP_BUILD, Skip, in_parallel, main, wait_for
-from network import free_base_port
-from terminal import Terminal
+from support.harness import BIN, ROOT, UP_BUILD, Skip, in_parallel, main, wait_for
+from support.network import free_base_port
+from support.terminal import Terminal
 
 
 def tool(name, *arguments, check=True):
@@ -233,7 +233,7 @@ def test_the_reasons_of_failures_come_last():
             "unit/c": "print('[ RUN      ] test_it\\n[  ERROR   ] --- 0x1 != 0x2\\n[  FAILED  ] test_it\\n[  FAILED  ] 1 test(s)'); raise SystemExit(1)",
             "e2e/slow": "import time; print('it waits', flush=True); time.sleep(60)",
         }
-        head = f"import sys; sys.path.insert(0, '{ROOT}/tests/e2e'); from harness import main\n"
+        head = f"import sys; sys.path.insert(0, '{ROOT}/tests/e2e'); from support.harness import main\n"
         for number, (name, text) in enumerate(programs.items()):
             script = folder / f"{number}.py"
             if name == "e2e/two":

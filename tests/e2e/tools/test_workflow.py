@@ -5,7 +5,7 @@ import re
 import subprocess
 import sys
 
-from harness import ROOT, main
+from support.harness import ROOT, main
 
 WORKFLOW = (ROOT / ".github/workflows/ci.yml").read_text()
 

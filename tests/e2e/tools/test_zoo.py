@@ -8,8 +8,8 @@ import subprocess
 import sys
 import tempfile
 
-from harness import BIN, ROOT, main
-from network import free_base_port
+from support.harness import BIN, ROOT, main
+from support.network import free_base_port
 
 sys.path.insert(0, str(ROOT / "chaos/zoo"))
 from artifact import write_program  # noqa: E402

@@ -12,9 +12,9 @@ from concurrent.futures import ThreadPoolExecutor
 from multiprocessing.connection import Connection
 from typing import Any
 
-from harness import PATIENCE_S, Node, wait_for
-from real_faults import stopped
-from watchers import Hosts, NodeWatchers, Watchers, activate_switch, ask, count_requests, define_switch, used_cpu_s
+from support.harness import PATIENCE_S, Node, wait_for
+from support.real_faults import stopped
+from support.watchers import Hosts, NodeWatchers, Watchers, activate_switch, ask, count_requests, define_switch, used_cpu_s
 
 
 def note_arrivals(clients: Watchers, marker: bytes, times: MutableSequence[float], is_over: Callable[[], bool],

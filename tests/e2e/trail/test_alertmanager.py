@@ -11,8 +11,8 @@ import subprocess
 import tempfile
 from typing import Any
 
-from harness import ROOT, Cluster, Skip, main, wait_for
-from network import free_port
+from support.harness import ROOT, Cluster, Skip, main, wait_for
+from support.network import free_port
 
 UNPACKED = ROOT / "build/prometheus-alertmanager"  # by tools/test
 STORM = 600  # alerts of 2 KiB each: together more than a request body may hold

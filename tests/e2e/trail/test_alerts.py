@@ -14,7 +14,7 @@ import threading
 import time
 from typing import Any
 
-from harness import Cluster, Security, Skip, cli, cli_env, main, wait_for
+from support.harness import Cluster, Security, Skip, cli, cli_env, main, wait_for
 
 SECRET = "a secret that nobody may see again"
 HIDDEN = "T0KEN-in-the-path"

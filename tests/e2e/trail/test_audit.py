@@ -8,7 +8,7 @@ import os
 import re
 import subprocess
 
-from harness import BIN, Cluster, as_nobody, cli, cli_env, in_parallel, main, wait_for
+from support.harness import BIN, Cluster, as_nobody, cli, cli_env, in_parallel, main, wait_for
 
 PLAN = {"plan_id": "checkout-2.4.1", "artifact": {"name": "checkout", "version": "2.4.1", "previous_version": "2.4.0"},
         "stages": [{"stage_id": "canary", "gates": [{"kind": "manual"}], "target": {"percent": 5}},

@@ -2,8 +2,8 @@
 import gzip
 import json
 
-from fast_clock import Clock, read
-from harness import Cluster, Node, cli, cli_env, main, make_records, wait_for
+from support.fast_clock import Clock, read
+from support.harness import Cluster, Node, cli, cli_env, main, make_records, wait_for
 
 
 def wait_for_reason(node: Node, reason: str) -> None:

@@ -8,7 +8,7 @@ import threading
 import time
 import urllib.parse
 
-from harness import Cluster, main, wait_for
+from support.harness import Cluster, main, wait_for
 from trail.test_alerts import CONSOLE, Alerts
 
 GAP = "\u200b"

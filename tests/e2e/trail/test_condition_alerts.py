@@ -2,8 +2,8 @@
 from typing import Any
 
 from console.test_console import change, get, publish
-from harness import Cluster, main, wait_for
-from hosts import Fleet
+from support.harness import Cluster, main, wait_for
+from support.hosts import Fleet
 from trail.test_alerts import CONSOLE, Alerts
 
 

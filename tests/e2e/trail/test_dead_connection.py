@@ -3,7 +3,7 @@ import os
 import shutil
 import subprocess
 
-from harness import Cluster, Security, Skip, cli, main, wait_for
+from support.harness import Cluster, Security, Skip, cli, main, wait_for
 from trail.test_alerts import Alerts
 
 

@@ -9,7 +9,7 @@ import subprocess
 import threading
 import time
 
-from harness import BIN, PATIENCE_S, Cluster, cli_env, main, wait_for
+from support.harness import BIN, PATIENCE_S, Cluster, cli_env, main, wait_for
 
 KILLS = 3
 STREAMS = 2000

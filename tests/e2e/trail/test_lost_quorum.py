@@ -1,7 +1,7 @@
 """A node without a majority reaches the pager: after a start, and when the pager was away for a long time."""
 import time
 
-from harness import Cluster, main, wait_for
+from support.harness import Cluster, main, wait_for
 from trail.test_alerts import Receiver
 from trail.test_pagerduty import add_pager, list_pages, wait_open
 

@@ -2,9 +2,9 @@
 import json
 import re
 
-import outages
-from harness import main, wait_for
-from promtool import promtool
+from services import outages
+from support.harness import main, wait_for
+from external.promtool import promtool
 from attention.test_service_status import cure, diagnose
 from rollout.test_release import run
 from trail.test_alerts import CONSOLE, Alerts

@@ -5,8 +5,8 @@ import tempfile
 import urllib.parse
 
 from access.test_sso_providers import egress_proxy
-from harness import BIN, Cluster, cli, cli_env, main, wait_for
-from network import free_port
+from support.harness import BIN, Cluster, cli, cli_env, main, wait_for
+from support.network import free_port
 from trail.test_alerts import Alerts
 
 PASSWORD = "not-for-the-log"

@@ -5,8 +5,8 @@ import datetime
 import json
 from typing import Any
 
-import outages
-from harness import LEAD, Cluster, main, wait_for
+from services import outages
+from support.harness import LEAD, Cluster, main, wait_for
 from trail.test_alerts import CONSOLE, Alerts
 
 KEY = "0123456789abcdefROUTINGKEY456789"

@@ -10,7 +10,7 @@ import subprocess
 import tempfile
 from typing import Any, Dict, Iterator, List, NamedTuple, Set, Tuple
 
-from harness import BIN
+from support.harness import BIN
 
 # Of each stored file, where it comes from.
 SERVED = {"openapi.json": "/openapi.json", "metrics.txt": "/metrics"}

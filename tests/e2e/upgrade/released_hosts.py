@@ -10,10 +10,10 @@ import signal
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from edge import Archive, Host, manifest
-from harness import wait_for
-from network import free_port
-from relay import Site, hub_settings, peer_settings
+from support.edge import Archive, Host, manifest
+from support.harness import wait_for
+from support.network import free_port
+from support.relay import Site, hub_settings, peer_settings
 
 ARTIFACT, RUNS, BEFORE = "shop", "2", "1"
 FLAG = "new-checkout"

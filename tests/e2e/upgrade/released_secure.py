@@ -17,9 +17,9 @@ import threading
 import urllib.parse
 from typing import Any
 
-from edge import Host, add_file
-from harness import BIN, Answer, Cluster, wait_for
-from issuer import Signer
+from support.edge import Host, add_file
+from support.harness import BIN, Answer, Cluster, wait_for
+from external.issuer import Signer
 from fleet.test_agent_upgrades import ARCH, NOBODY, NOT_ROOT
 
 Json = dict[str, Any]

@@ -3,9 +3,9 @@
 Method: every command of the artifact names its step, and blocks while the test holds that step."""
 import contextlib
 
-from edge import Archive, ControlPlane, Host, add_file, text_of
-from harness import main, wait_for
-from released import last_released, releases
+from support.edge import Archive, ControlPlane, Host, add_file, text_of
+from support.harness import main, wait_for
+from support.released import last_released, releases
 
 STEP = b'''#!/bin/sh
 echo "$1" >>"$EDGED_DATA/steps"

@@ -12,12 +12,12 @@ import shutil
 import subprocess
 import tempfile
 
-from harness import BIN, ROOT, main, wait_for
-from live_files import text_of
+from support.harness import BIN, ROOT, main, wait_for
+from support.live_files import text_of
 from package.machine import NO_SYSTEMD, Base, Machine, connect, plug_in
 from package.manifests import EXAMPLES
 from package.test_containers_worker import PACKAGES, REGISTRY, page_commands
-from released import git, last_release, last_released
+from support.released import git, last_release, last_released
 from package.released_packages import install_unattended
 
 OLD = "0.7.0"

@@ -11,10 +11,10 @@ import shutil
 import subprocess
 from collections.abc import Iterator
 
-from harness import BIN, PATIENCE_S, SECURE, Cluster, Node, Skip, as_root, cli, cli_env, main, wait_for
-from hosts import Host
-from released import RELEASED, ask, last_released, trail, unpack
-from small_disk import RESERVE, fill
+from support.harness import BIN, PATIENCE_S, SECURE, Cluster, Node, Skip, as_root, cli, cli_env, main, wait_for
+from support.hosts import Host
+from support.released import RELEASED, ask, last_released, trail, unpack
+from support.small_disk import RESERVE, fill
 
 OLD_DATA, OLD_LEVEL, FLOOR = RELEASED / "0.6.0", 6, 7
 SWITCH = "/v1/kill-switches/converted"

@@ -7,9 +7,9 @@ import json
 import re
 from typing import Callable, Dict, List
 
-from harness import Cluster, main
+from support.harness import Cluster, main
 from upgrade.interface import PRINTED, SERVED, Interface, missing, of_release, printed, read, refused_settings
-from released import releases
+from support.released import releases
 
 # What may be another than a release had it, and why. Whoever adds a line breaks somebody's script: say so in the release notes.
 ALLOWED = {

@@ -6,8 +6,8 @@ which behaves by its build instead of by the committed level shows as another di
 import re
 import threading
 
-from harness import ROOT, Client, Cluster, cli, cli_env, main, make_records, wait_for
-from released import pages
+from support.harness import ROOT, Client, Cluster, cli, cli_env, main, make_records, wait_for
+from support.released import pages
 
 OLD, NEXT = "autonomyd", "autonomyd-next"
 LEVEL = max(map(int, re.findall(r"#define LEVEL_(\d+)", (ROOT / "base/levels.h").read_text())))

@@ -2,8 +2,8 @@
 import contextlib
 from collections.abc import Iterator
 
-from harness import main
-from released import last_released, releases
+from support.harness import main
+from support.released import last_released, releases
 from rollout.test_release import run
 from rollout.test_turns import Site, open_site
 

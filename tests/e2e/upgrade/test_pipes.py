@@ -13,9 +13,9 @@ import subprocess
 import threading
 from typing import Any
 
-from harness import BIN, Cluster, cli, cli_env, main, wait_for
-from released import last_released, releases
-from terminal import Terminal
+from support.harness import BIN, Cluster, cli, cli_env, main, wait_for
+from support.released import last_released, releases
+from support.terminal import Terminal
 
 PLAN = "--artifact-version 2 --previous-version 1 --stage canary:hosts=h0:manual --stage rest:100%:manual"
 # R is a reason. A command after ! is refused here, and must be refused alike.

@@ -17,11 +17,11 @@ import threading
 import urllib.request
 from typing import Any, Callable, Dict, Iterator, List
 
-from edge import edgectl, get
-from harness import BIN, PATIENCE_S, Cluster, Node, cli, cli_env, main, wait_for
-from redis_shop import environment_of
-from released import (RELEASED, ask, clock_after, content, differences, is_retired, look, look_at_level_3, pages, printed_fields, releases,
-                      trail, unpack)
+from support.edge import edgectl, get
+from support.harness import BIN, PATIENCE_S, Cluster, Node, cli, cli_env, main, wait_for
+from services.redis_shop import environment_of
+from support.released import (RELEASED, ask, clock_after, content, differences, is_retired, look, look_at_level_3, pages, printed_fields,
+                              releases, trail, unpack)
 from upgrade.released_hosts import ARTIFACT, BEFORE, FLAG, RUNS, STATES, Pair
 
 THIS, NEXT = "autonomyd", "autonomyd-next"

@@ -7,10 +7,10 @@ import contextlib
 import shutil
 import subprocess
 
-from backup_search import download, read_backup
-from harness import BIN, PEOPLE, Cluster, cli, cli_env, main, wait_for
-from issuer import Signer
-from released import ask, clock_after, content, last_released, releases, unpack
+from support.backup_search import download, read_backup
+from support.harness import BIN, PEOPLE, Cluster, cli, cli_env, main, wait_for
+from external.issuer import Signer
+from support.released import ask, clock_after, content, last_released, releases, unpack
 from upgrade.released_secure import (CLIENT_SECRET, ENVIRONMENTS, HOOK_PATH, HOOK_SECRET, ROUTING_KEY, Hosts, Outside, ask_as, pack_agent,
                                      sign_in, wait_secrets)
 from fleet.test_adoption import offline, wait_differences, wait_followed

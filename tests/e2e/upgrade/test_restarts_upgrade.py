@@ -3,10 +3,10 @@ import contextlib
 import json
 import re
 
-from edge import steady
-from harness import Cluster, main, wait_for
-from redis_shop import environment_of
-from released import last_released
+from support.edge import steady
+from support.harness import Cluster, main, wait_for
+from services.redis_shop import environment_of
+from support.released import last_released
 from fleet.test_adoption import as_printed
 from fleet.test_secret_scopes import PROD, Site, open_site, secrets
 

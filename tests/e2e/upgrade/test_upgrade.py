@@ -10,11 +10,11 @@ import re
 import subprocess
 from typing import Any
 
-import edge
-from harness import PATIENCE_S, Cluster, Node, cli, cli_env, in_parallel, main, wait_for
-from hosts import Host
-from network import free_port
-from released import last_released, releases
+from support import edge
+from support.harness import PATIENCE_S, Cluster, Node, cli, cli_env, in_parallel, main, wait_for
+from support.hosts import Host
+from support.network import free_port
+from support.released import last_released, releases
 from agent.test_edge_fleet import enrol
 from rollout.test_release import describe, run
 

@@ -13,10 +13,10 @@ import subprocess
 import threading
 import time
 
-from edge import Host, edgectl, steady
-from harness import BIN, main, wait_for
-from network import free_port
-from relay import DIGEST, TOKEN, Endpoint, OddAgent, Site, pair, peer_settings, with_endpoint
+from support.edge import Host, edgectl, steady
+from support.harness import BIN, main, wait_for
+from support.network import free_port
+from support.relay import DIGEST, TOKEN, Endpoint, OddAgent, Site, pair, peer_settings, with_endpoint
 
 
 def test_file_arrives_and_is_acknowledged() -> None:

@@ -6,10 +6,10 @@ import shutil
 import tempfile
 import time
 
-from edge import edgectl
-from harness import Skip, main, wait_for
-from live_files import size_of
-from relay import Json, Link, Site, pair
+from support.edge import edgectl
+from support.harness import Skip, main, wait_for
+from support.live_files import size_of
+from support.relay import Json, Link, Site, pair
 
 RECORDED_NS = 1_500_000_000_123_000_000
 

@@ -2,8 +2,8 @@
 import json
 import os
 
-from harness import main, wait_for
-from relay import Endpoint, Site, pair, with_endpoint
+from support.harness import main, wait_for
+from support.relay import Endpoint, Site, pair, with_endpoint
 from agent.relay.test_relay_links import fill, small_disks
 
 

@@ -10,9 +10,9 @@ import socket
 import statistics
 import time
 
-from harness import main, wait_for
-from network import free_port
-from relay import Link, Site
+from support.harness import main, wait_for
+from support.network import free_port
+from support.relay import Link, Site
 
 SITES = int(os.environ.get("RELAY_SITES", "3"))
 FILES = int(os.environ.get("RELAY_FILES", "300"))

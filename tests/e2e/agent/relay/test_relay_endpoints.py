@@ -15,10 +15,10 @@ import urllib.parse
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from edge import edgectl, steady
-from examples import check_output, shown_examples
-from harness import BIN, main, wait_for
-from relay import Json, Site
+from support.edge import edgectl, steady
+from support.examples import check_output, shown_examples
+from support.harness import BIN, main, wait_for
+from support.relay import Json, Site
 
 SECRET = "s3cr3t-word"
 

@@ -4,9 +4,9 @@ import json
 import os
 from collections.abc import Iterator
 
-from edge import Host, edgectl
-from harness import Cluster, cli, cli_env, main, wait_for
-from relay import Endpoint, Site, with_endpoint
+from support.edge import Host, edgectl
+from support.harness import Cluster, cli, cli_env, main, wait_for
+from support.relay import Endpoint, Site, with_endpoint
 from agent.test_edge_fleet import enrol
 
 

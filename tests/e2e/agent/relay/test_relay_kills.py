@@ -8,8 +8,8 @@ import random
 import signal
 import time
 
-from harness import main, wait_for
-from relay import Site, pair
+from support.harness import main, wait_for
+from support.relay import Site, pair
 
 KILLS = int(os.environ.get("RELAY_KILLS", "12"))
 SEED = int(os.environ.get("RELAY_SEED", str(time.time_ns() % 1_000_000)))

@@ -14,11 +14,11 @@ import threading
 import time
 from collections.abc import Iterator
 
-from edge import steady
-from harness import Skip, main, wait_for
-from live_files import size_of
-from network import free_port
-from relay import Link, Site, pair
+from support.edge import steady
+from support.harness import Skip, main, wait_for
+from support.live_files import size_of
+from support.network import free_port
+from support.relay import Link, Site, pair
 
 LARGE_MB = int(os.environ.get("RELAY_MB", "48"))
 FILES = int(os.environ.get("RELAY_FILES", "1500"))

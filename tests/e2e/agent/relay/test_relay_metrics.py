@@ -4,10 +4,10 @@ import re
 import urllib.error
 import urllib.request
 
-from harness import ROOT, main
-from network import free_port
-from promtool import promtool
-from relay import pair
+from support.harness import ROOT, main
+from support.network import free_port
+from external.promtool import promtool
+from support.relay import pair
 
 
 def test_metrics_count_and_the_rules_ask_for_what_there_is() -> None:

@@ -11,9 +11,9 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator
 
-from harness import Skip, main, wait_for
-from network import free_port
-from relay import pair
+from support.harness import Skip, main, wait_for
+from support.network import free_port
+from support.relay import pair
 
 RECORD_S = int(os.environ.get("RELAY_RECORD_S", "2"))
 RECORDED_S = 1_500_000_000

@@ -7,10 +7,10 @@ import shutil
 import subprocess
 import tempfile
 
-from harness import BIN, ROOT, UP_BUILD, Skip, main, wait_for
-from live_files import text_of
-from network import free_base_port
-from relay import Endpoint, with_endpoint
+from support.harness import BIN, ROOT, UP_BUILD, Skip, main, wait_for
+from support.live_files import text_of
+from support.network import free_base_port
+from support.relay import Endpoint, with_endpoint
 
 # The lines of the runbook. SEG-ID and PEER-ID are what its reader fills in; the first step gets something to look at.
 PHASE_3 = """

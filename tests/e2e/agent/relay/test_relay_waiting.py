@@ -6,10 +6,10 @@ import threading
 import time
 import urllib.request
 
-from edge import edgectl, steady
-from harness import cli, cli_env, main, wait_for
-from network import free_port
-from relay import Endpoint, Json, Site, hub_settings, pair
+from support.edge import edgectl, steady
+from support.harness import cli, cli_env, main, wait_for
+from support.network import free_port
+from support.relay import Endpoint, Json, Site, hub_settings, pair
 from agent.test_edge_fleet import enrol
 from agent.relay.test_relay_fleet import fleet
 

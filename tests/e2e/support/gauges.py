@@ -1,7 +1,7 @@
 """Waiting until a node has a request that it doesn't answer yet."""
 import re
 
-from harness import Node, wait_for
+from support.harness import Node, wait_for
 
 
 def wait_gauge(node: Node, name: str, at_least: int) -> None:

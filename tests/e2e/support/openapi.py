@@ -8,7 +8,7 @@ import json
 import re
 import sys
 
-from harness import Skip
+from support.harness import Skip
 
 sys.path.append("/usr/lib/python3/dist-packages")  # for another python than Debian's own
 try:

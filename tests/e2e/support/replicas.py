@@ -4,7 +4,7 @@ import shutil
 import uuid
 from typing import Any, Optional, Sequence
 
-from harness import SECURE, Cluster, Node, wait_for
+from support.harness import SECURE, Cluster, Node, wait_for
 
 TIMEOUT_MS = 400  # of elections: the waits of these tests are multiples of it
 

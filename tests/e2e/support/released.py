@@ -3,7 +3,7 @@
 content.json is what the release itself answered over its data: populate.py took it by look(), and test_released.py takes another one
 from the build under test. A member that is new is fine; one that is gone or has another value is a difference.
 
-Run as a script, this file builds the programs of the last release, and prints their folder.
+`tests/e2e/run released` builds the programs of the last release, and prints their folder.
 """
 import contextlib
 import fcntl
@@ -19,7 +19,7 @@ import time
 from typing import Any, Dict, Iterator, List, Optional
 from unittest import mock
 
-from harness import BIN, ROOT, Node, Skip, cli, cli_env, find_libfaketime, wait_for
+from support.harness import BIN, ROOT, Node, Skip, cli, cli_env, find_libfaketime, wait_for
 
 RELEASED = ROOT / "tests/released"
 CACHE = (pathlib.Path.home() / ".cache/autonomy/released").resolve()

@@ -10,9 +10,9 @@ import pathlib
 import subprocess
 import tempfile
 
-from harness import Cluster, wait_for
-from network import free_port
-from relay import Link
+from support.harness import Cluster, wait_for
+from support.network import free_port
+from support.relay import Link
 from tools.test_bench import need_etcd
 
 NUMBERS = itertools.count()

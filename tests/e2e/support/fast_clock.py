@@ -3,7 +3,7 @@ import http.client
 import os
 import typing
 
-from harness import Node, find_libfaketime
+from support.harness import Node, find_libfaketime
 
 DAY_S = 86400
 

@@ -20,8 +20,8 @@ import urllib.request
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from harness import BIN, PATIENCE_S, wait_for
-from live_files import text_of  # noqa: F401 (for the tests that read a worker's files)
+from support.harness import BIN, PATIENCE_S, wait_for
+from support.live_files import text_of  # noqa: F401 (for the tests that read a worker's files)
 
 Json = dict[str, Any]
 

@@ -5,7 +5,7 @@ import subprocess
 import tarfile
 import tempfile
 
-from harness import Cluster, cli, cli_env
+from support.harness import Cluster, cli, cli_env
 
 CURRENT = "the backup's current values"
 

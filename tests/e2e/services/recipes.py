@@ -12,11 +12,11 @@ import subprocess
 import threading
 import time
 
-from edge import Host
-from harness import BIN, PATIENCE_S, ROOT, Cluster, cli, cli_env, wait_for
-from live_files import text_of
-from network import free_port
-from unpacked import library_folders, unpacked
+from support.edge import Host
+from support.harness import BIN, PATIENCE_S, ROOT, Cluster, cli, cli_env, wait_for
+from support.live_files import text_of
+from support.network import free_port
+from external.unpacked import library_folders, unpacked
 from agent.test_edge_fleet import enrol
 
 PAGE = (ROOT / "docs/recipes.md").read_text()

@@ -14,10 +14,10 @@ import urllib.request
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from edge import Host, edgectl
-from harness import BIN, wait_for
-from live_files import files_under
-from network import free_port
+from support.edge import Host, edgectl
+from support.harness import BIN, wait_for
+from support.live_files import files_under
+from support.network import free_port
 
 Json = dict[str, Any]
 TOKEN = "aut_" + "5" * 32

@@ -8,7 +8,7 @@ import re
 import shlex
 import struct
 
-from harness import ROOT, wait_for
+from support.harness import ROOT, wait_for
 from package.machine import Machine
 
 USER = "oncall"

@@ -14,8 +14,8 @@ import struct
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import PATIENCE_S, wait_for
-from resident import read_kib
+from support.harness import PATIENCE_S, wait_for
+from support.resident import read_kib
 
 AT_ONCE = 100  # new connections; more would overflow a listener's queue
 REFRESH_S = 20  # a node closes a connection that is idle for a minute, and thousands of handshakes can take longer

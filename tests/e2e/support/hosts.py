@@ -8,7 +8,7 @@ import threading
 import time
 from typing import Any
 
-from harness import Cluster, Node
+from support.harness import Cluster, Node
 
 
 class Host(threading.Thread):

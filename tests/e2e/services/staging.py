@@ -2,10 +2,10 @@
 import contextlib
 import json
 
-from edge import Host, text_of
-from harness import Cluster, cli, cli_env, wait_for
-from network import free_port
-from outages import FLAG, SWITCH, Shop
+from support.edge import Host, text_of
+from support.harness import Cluster, cli, cli_env, wait_for
+from support.network import free_port
+from services.outages import FLAG, SWITCH, Shop
 from agent.test_edge_fleet import enrol
 from rollout.test_release import release, run
 

@@ -11,9 +11,9 @@ import urllib.request
 from collections.abc import Iterator
 
 from api.test_proxy import Site, listens, proxy
-from harness import wait_for
-from network import free_port
-from unpacked import unpacked
+from support.harness import wait_for
+from support.network import free_port
+from external.unpacked import unpacked
 
 PORTAL, COMMON = "liblemonldap-ng-portal-perl", "liblemonldap-ng-common-perl"
 RECOMMENDED = ("libio-string-perl", "libstring-random-perl", "libemail-sender-perl", "libmime-tools-perl")

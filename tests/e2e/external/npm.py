@@ -4,8 +4,8 @@ import os
 import pathlib
 import shutil
 
-from harness import ROOT, Skip
-from network import run_package_client
+from support.harness import ROOT, Skip
+from support.network import run_package_client
 
 LISTS = ROOT / "tests/npm"
 FOLDER = ROOT / "build/npm"

@@ -14,7 +14,7 @@ import termios
 import time
 import unicodedata
 
-from harness import BIN, PATIENCE_S
+from support.harness import BIN, PATIENCE_S
 
 SEQUENCE = re.compile(r"\x1b\[(\??)([0-9;]*)([A-Za-z])")
 

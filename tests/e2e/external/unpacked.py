@@ -7,8 +7,8 @@ import shutil
 import subprocess
 import tempfile
 
-from harness import ROOT, Skip
-from network import run_package_client
+from support.harness import ROOT, Skip
+from support.network import run_package_client
 
 
 def unpacked(package: str, *more: str) -> pathlib.Path:

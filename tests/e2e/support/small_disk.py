@@ -3,7 +3,7 @@ import contextlib
 import shutil
 import subprocess
 
-from harness import Cluster, Skip, wait_for
+from support.harness import Cluster, Skip, wait_for
 
 RESERVE = "reserve_bytes: 33554432\n"
 

@@ -22,11 +22,11 @@ import time
 import traceback
 import uuid
 
-from network import free_base_port, isolate
-from settings import drop_inherited
+from support.network import free_base_port, isolate
+from support.settings import drop_inherited
 
 drop_inherited()
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 BIN = pathlib.Path(os.environ.get("AUTONOMY_BIN", ROOT / "build/dev/bin")).absolute()
 PATIENCE_S = 60  # for anything that must happen; only a hang takes that long
 DEADLINE_S = int(os.environ.get("AUTONOMY_DEADLINE_S", "0"))  # of the whole program; tools/test sets it

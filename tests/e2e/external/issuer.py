@@ -1,6 +1,6 @@
 """Issuers for tests: oidc-provider on loopback with a person at its pages, and a key that signs whatever a test wants.
 
-Run as a script, it starts the provider on port 9000, for a cluster of tools/up.
+`tests/e2e/run issuer` starts the provider on port 9000, for a cluster of tools/up.
 """
 import base64
 import hashlib
@@ -17,8 +17,8 @@ import urllib.parse
 import urllib.request
 from typing import Any
 
-import npm
-from harness import wait_for
+from external import npm
+from support.harness import wait_for
 
 LOOPBACK = "http://127.0.0.1:"
 PROVIDER = pathlib.Path(__file__).with_name("issuer.mjs")

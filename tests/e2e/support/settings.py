@@ -6,7 +6,7 @@ import re
 import shutil
 import tempfile
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+ROOT = pathlib.Path(__file__).resolve().parents[3]
 PRODUCT = re.compile(r"(AUTONOMY|EDGED|WATCHDOG)_.*|JOURNAL_STREAM|NOTIFY_SOCKET|NO_COLOR|SUDO_USER|XDG_(CONFIG|CACHE)_HOME")
 TESTS = re.compile(r"AUTONOMY_(BIN|BUILD|CHAOS_CGROUP|DEADLINE_S|DEBIAN_CACHE|FUZZ_\w+|IMAGE|MEMORY_\w+|PODS|\w*PRESET|SECURITY|SEED|TEST_\w+"
                    r"|WRITE_REFERENCE)")

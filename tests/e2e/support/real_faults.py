@@ -9,9 +9,9 @@ import signal
 import subprocess
 import time
 
-import network
-from edge import Host, text_of
-from harness import BIN, Skip, wait_for
+from support import network
+from support.edge import Host, text_of
+from support.harness import BIN, Skip, wait_for
 from agent.test_edge_fleet import enrol
 from cluster.test_sick_nodes import HANGS_MS, set_sync_ms
 

@@ -4,8 +4,8 @@ import ssl
 import uuid
 from collections.abc import Iterator
 
-from edge import Host, text_of
-from harness import Node, wait_for
+from support.edge import Host, text_of
+from support.harness import Node, wait_for
 
 AGENT_WAIT = "30s"  # WAIT_MS in agent/sync/sync_state.c
 UNREACHED_INDEX = 2**53

@@ -10,10 +10,10 @@ import subprocess
 import sys
 import threading
 
-from edge import Archive, Host, add_file, get
-from harness import Cluster, cli, cli_env, wait_for
-from network import free_port
-from unpacked import library_folders, unpacked
+from support.edge import Archive, Host, add_file, get
+from support.harness import Cluster, cli, cli_env, wait_for
+from support.network import free_port
+from external.unpacked import library_folders, unpacked
 from agent.test_edge_fleet import enrol
 from rollout.test_release import release, run
 

@@ -2,7 +2,7 @@
 import shutil
 import subprocess
 
-from harness import ROOT, Skip
+from support.harness import ROOT, Skip
 
 UNPACKED = ROOT / "build/promtool/usr/bin/promtool"
 

@@ -1,7 +1,7 @@
 """The example files of docs/services.md and the guides' commands, as a reader would copy them."""
 import re
 
-from harness import ROOT
+from support.harness import ROOT
 
 
 def example_files(prefix: str, version: str = "v1") -> dict[str, str]:

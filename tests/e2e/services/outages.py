@@ -8,9 +8,9 @@ import contextlib
 import json
 import sys
 
-from edge import Archive, Host, add_file, get
-from harness import Cluster, wait_for
-from network import free_port
+from support.edge import Archive, Host, add_file, get
+from support.harness import Cluster, wait_for
+from support.network import free_port
 from agent.test_edge_fleet import enrol
 from rollout.test_monitor_hosts import visitors
 from rollout.test_release import release, run

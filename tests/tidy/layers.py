@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Dependencies run one way, and each library has one owner.
+"""Dependencies run one way, each library has one owner, and no file lies loose at the top of tests/e2e.
 
 The rules name folders, so a new file needs no entry here. Includes are checked everywhere; in fsm/rollout, so is every use of a function.
 """
@@ -175,6 +175,11 @@ def check_files(files: dict[str, str]) -> list[str]:
     return [error for path, text in files.items() for error in check_file(path, text)] + list(check_rollout(files))
 
 
+def find_loose_fixtures() -> list[str]:
+    return [f"tests/e2e/{path.name} lies loose; move it to its subject's folder, or to a shared one (tests/README.md#fixtures)"
+            for path in sorted((ROOT / "tests/e2e").glob("[!.]*")) if path.is_file() and path.name not in ("run", "README.md")]
+
+
 def self_test(files: dict[str, str]) -> list[str]:
     """Each planted violation is found."""
     planted = {
@@ -216,7 +221,7 @@ def self_test(files: dict[str, str]) -> list[str]:
 def main() -> int:
     files = {str(path.relative_to(ROOT)): path.read_text() for folder in sorted({rule.split("/")[0] for rule in MAY_INCLUDE})
              for path in sorted((ROOT / folder).rglob("*.[ch]"))}
-    errors, uses = self_test(files) + check_files(files), len(list(find_rollout_uses(files)))
+    errors, uses = self_test(files) + check_files(files) + find_loose_fixtures(), len(list(find_rollout_uses(files)))
     for error in errors:
         print(error)
     if not uses or errors:

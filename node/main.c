@@ -7,6 +7,7 @@
 
 #include "base/bytes.h"
 #include "base/document/document.h"
+#include "base/invariant.h"
 #include "base/log_queue.h"
 #include "base/logger.h"
 #include "base/process/portable.h"
@@ -232,6 +233,7 @@ int main(int argc, char **argv)
     struct error error = {0};
     portable_init();
     logger_open();
+    invariants_tolerate();
     if (argc > 1 && strcmp(argv[1], "recover") == 0)
         return recover_command_main(argc - 1, argv + 1, node_visit);
     if (argc > 1 && strcmp(argv[1], "backup") == 0)

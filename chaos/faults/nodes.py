@@ -63,7 +63,7 @@ class Node:
             self.process = subprocess.Popen(
                 [*self.cluster.world.prefix(self.number), *self.prefix, str(self.program), "--config",
                  str(self.folder / "config.yaml")],
-                stdout=log, stderr=log, stdin=subprocess.DEVNULL, env=dict(os.environ, **self.environment))
+                stdout=log, stderr=log, stdin=subprocess.DEVNULL, env=dict(os.environ, AUTONOMY_STRICT="1", **self.environment))
         self.expected_end = False
 
     def alive(self):

@@ -460,6 +460,7 @@ bool host_read(struct reader reader, const char *host_id, struct arena *arena, s
 void host_write(struct apply *apply, struct host *host)
 {
     const struct store_key key = host_key(host->host_id);
+    host_check_invariants(host, store_meta(apply->store)->level);
     store_put_record(apply->store, &key, &host_schema, host);
     host_uncount(apply, host);
     host->there = true;

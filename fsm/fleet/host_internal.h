@@ -7,6 +7,8 @@
 struct host_summary host_summarize(const struct host *host);
 /** Takes the host out of the numbers in fsm/tally.h, as it is stored. */
 void host_uncount(struct apply *apply, const struct host *host);
+/** Notes each one that its rows break (host_invariants.c). */
+void host_check_invariants(const struct host *host, uint32_t level);
 bool host_labels_same(const struct host *host, const struct host_report *report);
 /** But for waits and restarts, which are no news to plans. */
 bool host_told_same(const struct host_told *a, const struct host_told *b);

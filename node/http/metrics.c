@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/invariant.h"
 #include "base/log_queue.h"
 #include "fsm/attention/census.h"
 #include "fsm/fleet/agents.h"
@@ -131,6 +132,12 @@ static void write_dropped_lines(struct metric_writer *writer, const struct metri
     (void)metrics;
     bytes_printf(writer->out, "%s %llu\n", writer->metric->name,
                  (unsigned long long)log_queue_dropped_total());
+}
+
+static void write_breaches(struct metric_writer *writer, const struct metrics *metrics)
+{
+    (void)metrics;
+    sample(writer, "", "", invariants_count_breaches(), 1);
 }
 
 static void write_requests(struct metric_writer *writer, const struct metrics *metrics)
@@ -482,6 +489,10 @@ static const struct metric table[] = {
             FIELD(READ_U64, http.streams_yielded)),
     COUNTER("stderr_lines_dropped_total", "", "", "Log lines dropped while the output was blocked.",
             BY(write_dropped_lines)),
+    COUNTER("broken_invariants_total", "", "",
+            "Writes of a plan or a host that broke an invariant. That is a bug: report the line in the "
+            "node's log.",
+            BY(write_breaches)),
 
     COUNTER("changes_total", "", "outcome", "Changes sent or forwarded to this node, by outcome.",
             BY(write_changes)),

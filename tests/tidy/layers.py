@@ -21,7 +21,7 @@ NODE_ORDER = [f"node/{name}/" for name in ("offline retired drill backup split_b
 # The layers of fsm/rollout, from the bottom. Each may use those before it; fsm/rollout/README.md describes them.
 # fsm/fleet has its places too, so that no call gets upwards through it.
 ROLLOUT_ORDER = ["fsm/rollout/health/", "fsm/fleet/agents.", "fsm/fleet/host_row.", "fsm/fleet/host_guess.", "fsm/fleet/host_status.",
-                 "fsm/fleet/host.", "fsm/fleet/evidence.", "fsm/rollout/turns/standing.",
+                 "fsm/fleet/host_invariants.", "fsm/fleet/host.", "fsm/fleet/evidence.", "fsm/rollout/turns/standing.",
                  "fsm/fleet/lease.", "fsm/fleet/maintenance.", "fsm/fleet/host_offer.",
                  "fsm/rollout/record/", "fsm/rollout/kinds/", "fsm/rollout/storage/",
                  "fsm/fleet/restart_request.", "fsm/fleet/older/older.", "fsm/fleet/stored/restart_record.", "fsm/fleet/older/restart_orders.", "fsm/fleet/restart.",

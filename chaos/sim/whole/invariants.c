@@ -4,7 +4,6 @@
 
 #include "base/arena.h"
 #include "chaos/sim/whole/world.h"
-#include "fsm/fleet/host.h"
 #include "fsm/fleet/stored/restart_record.h"
 #include "fsm/rollout/storage/start_store.h"
 
@@ -63,15 +62,6 @@ static void check_plan(struct census *self, const struct plan *plan)
             sum_waiting(plan), self->waiting);
 }
 
-static void check_lease(void *context, const char *host_id)
-{
-    const struct census *self = context;
-    const struct host_artifact *row = host_read_artifact(self->reader, host_id, "web", self->arena);
-    const bool asks_or_holds = row != NULL && (row->lease == LEASE_ASKING || row->lease == LEASE_HELD);
-    REQUIRE(!asks_or_holds || row->told.lease != 0, "invariant",
-            "(3) %s has a lease that its agent doesn't ask for", host_id);
-}
-
 /* A host's lineup has only the start plans that are listed as busy, so nothing would count or free a slot in another. */
 static bool check_start_plan(void *context, struct span key, struct span value)
 {
@@ -87,7 +77,7 @@ static bool check_start_plan(void *context, struct span key, struct span value)
     check_plan(self, &plan);
     REQUIRE((self->holder_count == holders && self->waiting == 0) ||
                 text_is_listed(self->busy.ids, self->busy.count, plan_id),
-            "invariant", "(4) %s has a host with a slot or in a list, and isn't listed as busy", plan_id);
+            "invariant", "(3) %s has a host with a slot or in a list, and isn't listed as busy", plan_id);
     return true;
 }
 
@@ -98,7 +88,7 @@ static void check_older_restart(struct reader reader, struct arena *arena)
         return;
     for (size_t i = 0; i < restart.out_count; i++)
         REQUIRE(text_is_listed(restart.turns, restart.turn_count, restart.out[i]), "invariant",
-                "(5) %s has a slot of a restart, and no turn", restart.out[i]);
+                "(4) %s has a slot of a restart, and no turn", restart.out[i]);
 }
 
 void invariants_check(struct view *view)
@@ -114,6 +104,5 @@ void invariants_check(struct view *view)
     const struct store_key starts = start_key("");
     census.busy = start_read_ids(census.reader, start_busy_key("web"), &arena);
     reader_scan(census.reader, &starts, false, check_start_plan, &census);
-    (void)view_host_ids(view, "", HOLDERS_MAX, check_lease, &census);
     check_older_restart(census.reader, &arena);
 }

@@ -61,7 +61,10 @@ static bool is_unfinished(struct apply *apply, const struct restart *shown)
 static void keep_ended(struct apply *apply, const struct restart *shown, struct plan *plan)
 {
     start_plan_retire(apply, plan, plan->plan_id);
-    plan->phase = shown->is_rolled_back ? PLAN_ROLLED_BACK : plan->phase;
+    if (shown->is_rolled_back) {
+        plan->phase = PLAN_ROLLED_BACK;
+        plan->superseded_by = NULL;
+    }
     plan->start.phase = shown->phase == RESTART_COMPLETED ? RESTART_COMPLETED : RESTART_STOPPED;
     plan->start.stop = shown->phase == RESTART_COMPLETED ? STOP_NONE : STOP_FOR_GOOD;
     plan->start.why_stopped =

@@ -5,6 +5,7 @@
 #include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/invariants.h"
 #include "fsm/rollout/storage/roster.h"
 #include "fsm/rollout/storage/start_store.h"
 #include "fsm/view_filter.h"
@@ -291,6 +292,7 @@ static void write_start_plan(struct apply *apply, struct plan *plan)
     monitor_file(apply, plan);
     start_file(apply, plan);
     plan_check(plan);
+    invariants_check_plan(plan);
     if (is_gone)
         store_delete(apply->store, &key);
     else
@@ -313,6 +315,7 @@ void plan_write(struct apply *apply, struct plan *plan)
     if (store_failed(apply->store))
         return; /* nothing of this will be written */
     plan_check(plan);
+    invariants_check_plan(plan);
     const struct store_key key = plan_key(plan->plan_id);
     store_put_changed(apply->store, &key, &plan_schema, plan);
     roster_file(apply, plan);
@@ -378,6 +381,7 @@ static void move_state_key(struct apply *apply, const struct plan *plan, struct 
 
 void plan_node_save(struct apply *apply, const struct plan *plan, struct plan_node *node)
 {
+    invariants_check_seat(plan, node);
     move_state_key(apply, plan, node);
     const struct store_key key = plan_node_key(plan->plan_id, node->node_id);
     store_put_record(apply->store, &key, &plan_node_schema, node);

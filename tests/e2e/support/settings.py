@@ -33,6 +33,7 @@ def make_environment() -> dict[str, str]:
     """This process's environment, as a test may have it."""
     kept = {name: value for name, value in os.environ.items() if TESTS.fullmatch(name) or not PRODUCT.fullmatch(name)}
     kept["PATH"] = ":".join(folder for folder in os.get_exec_path() if not pathlib.Path(folder).match(f"{ROOT}/build/*/bin"))
+    kept["AUTONOMY_STRICT"] = "1"  # a node aborts if it breaks an invariant
     config, cache = find_user_folder("XDG_CONFIG_HOME", ".config"), find_user_folder("XDG_CACHE_HOME", ".cache")
     if os.path.exists(config / "autonomy") or os.environ.get("XDG_CONFIG_HOME") or os.environ.get("XDG_CACHE_HOME"):
         kept["HOME"] = make_home(config, cache)

@@ -70,12 +70,13 @@ static bool may_be_installing(const struct search *search, const struct plan_nod
            search->now.wall_ms < search->plan->ended_ms + plan_wave_ms(search->plan);
 }
 
-/* That includes a host on which the version failed, unless it was sick before. A row without facts names a version only once it
- * runs well, so it may have come and gone unseen. */
+/* That includes a host on which the version failed, unless it was sick before, and a sick one that a later release has taken over.
+ * A row without facts names a version only once it runs well, so it may have come and gone unseen. */
 static bool may_have_moved(const struct plan *plan, const struct plan_node *node,
-                           const struct host_artifact *row)
+                           const struct host_artifact *row, const struct verdict *verdict)
 {
-    if (node->state == NODE_REVERTED)
+    const bool is_taken_over = plan->phase == PLAN_ROLLED_BACK && node->state == NODE_SUPERSEDED && node->ran;
+    if (node->state == NODE_REVERTED || (is_taken_over && verdict_is_sick(verdict)))
         return true;
     if (!plan_is_withdrawn(plan) || row == NULL || node->state == NODE_ACTIVATED)
         return false;
@@ -144,7 +145,7 @@ static void check_host(struct confirmation *self, const struct plan_node *node, 
     if (!counts || (bearing == BEARING_GOOD && needs_answer && !is_chosen))
         return; /* beyond the sample, a good record proves nothing */
     self->hosts[bearing] += !is_absent;
-    self->moved[bearing] += may_have_moved(search->plan, node, row) || may_have_begun;
+    self->moved[bearing] += may_have_moved(search->plan, node, row, &verdict) || may_have_begun;
     self->unhealthy += (verdict_is_sick(&verdict) || (verdict.is_unrated && bearing == BEARING_OPEN)) &&
                        bearing != BEARING_GOOD;
 }

@@ -54,6 +54,8 @@ PINNED_WITH_SETTINGS = {
     "restart_beside_a_waiting_rollback": "sim-whole --scenario ports-day --minutes 1 --seeds 17994591820248..17994591820248",
     "harm_outlasts_a_withdrawn_fix": "sim-whole --scenario sick-day --minutes 1 --seeds 17994419070060..17994419070060",
     "canary_awaits_an_undo_of_settings": "sim-whole --scenario sick-day --minutes 1 --seeds 17994186930922..17994186930922",
+    "correction_outlives_its_last_host": "sim-whole --scenario sick-day --minutes 1 --seeds 2027011023..2027011023",
+    "later_release_hides_a_failed_rollback": "sim-whole --scenario sick-day --minutes 1 --seeds 2027011907..2027011907",
     "tries_of_settings_hide_a_stall": "sim-whole --scenario sick-day --minutes 1 --seeds 81..81",
 }
 FIXED = {

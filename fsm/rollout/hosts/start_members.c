@@ -128,6 +128,13 @@ void start_note_way_back(const struct slots *slots, struct seat *seat)
           (!start_plan_leaves_unfinished(seat->plan) && revisions_share_scope(held, start->revision))));
 }
 
+/* No host can prove the revision then, and the next release must not start with the settings that it corrects. */
+static bool was_last_to_uninstall(const struct seats *seats, const struct seat *seat)
+{
+    return seat->there && seat->plan->node_count == 1 &&
+           (seats->is.on == NULL || text_same(seats->is.on, HOST_NO_VERSION));
+}
+
 /* A host that has the revision already could prove nothing. @return whether the plan has the host */
 bool start_take_seat(const struct slots *slots, struct seat *seat)
 {
@@ -137,6 +144,7 @@ bool start_take_seat(const struct slots *slots, struct seat *seat)
         /* the host may hold a revision that this plan drops */
         if (plan->start.is_new && plan_is_under_way(plan))
             settings_note_exposure(slots->apply, &seats->host, plan->artifact.name);
+        plan->start.has_users &= !was_last_to_uninstall(seats, seat);
         return false;
     }
     if (!seat->there && !seat_has_arrived(seats, seat) &&

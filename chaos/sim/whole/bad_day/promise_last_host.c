@@ -44,8 +44,7 @@ static bool may_be_unheard(const struct sim_host *host)
 /* By promise 2, such a host doesn't serve. */
 static bool has_failed_every_request(const struct sim_host *host)
 {
-    const struct worker_counts counted = worker_sample(&host->programs[PROGRAM_WEB]).counted;
-    return counted.ms >= ANSWER_MS && counted.errors == counted.requests;
+    return worker_failing_for_ms(&host->programs[PROGRAM_WEB]) >= ANSWER_MS;
 }
 
 static void check_partners(const struct sim_host *mine)

@@ -100,17 +100,36 @@ static const struct sim_host *find_lacking_host(void)
     return NULL;
 }
 
-static void read_status(void)
+static bool is_about_settings(const json_t *row)
 {
+    return strstr(member_text(row, "id"), "settings/web/") != NULL;
+}
+
+/* @return its rows */
+static const json_t *read_status(void)
+{
+    const json_t *rows = json_object_get(world_do("GET", "/v1/attention", NULL), "items");
     free(person.advice);
-    person.advice = json_dumps(json_object_get(world_do("GET", "/v1/attention", NULL), "items"), 0);
+    person.advice = json_dumps(rows, 0);
     if (world.options.trace)
         fprintf(stderr, "advice: %s\n", person.advice);
+    return rows;
+}
+
+/* An override that is printed for `settings set` is no advice to release again. */
+static void note_release_overrides(const json_t *rows)
+{
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        char *row = json_dumps(json_array_get(rows, i), 0);
+        if (!is_about_settings(json_array_get(rows, i)))
+            note_overrides(row);
+        free(row);
+    }
 }
 
 bool way_out_advises(const char *words)
 {
-    read_status();
+    (void)read_status();
     return strstr(person.advice, words) != NULL;
 }
 
@@ -189,8 +208,7 @@ static bool resume_restart(void)
 static void follow_status(void)
 {
     const uint32_t number = (uint32_t)fleet.shipped, despite = person.despite;
-    read_status();
-    note_overrides(person.advice);
+    note_release_overrides(read_status());
     const bool learns_of_ports =
         !person.wants_ports && strstr(person.advice, "release a version with `ports`") != NULL;
     person.wants_ports |= learns_of_ports;
@@ -294,7 +312,7 @@ static const json_t *find_settings_row(void)
 {
     const json_t *rows = json_object_get(world_do("GET", "/v1/attention", NULL), "items");
     for (size_t i = 0; i < json_array_size(rows); i++)
-        if (strstr(member_text(json_array_get(rows, i), "id"), "settings/web/") != NULL)
+        if (is_about_settings(json_array_get(rows, i)))
             return json_array_get(rows, i);
     return NULL;
 }
@@ -303,7 +321,7 @@ static const json_t *find_settings_row(void)
 static void follow_settings_advice(void)
 {
     PROMISE(!settings_read_orders().is_rolled_back, "way-out/rolled-back", "good settings are rolled back");
-    read_status();
+    (void)read_status();
     if (remove_machine() || end_maintenance())
         return;
     char *row = json_dumps(find_settings_row(), 0);
@@ -377,7 +395,7 @@ static void correct_settings_again(uint32_t running)
 {
     if (!day.has_settings || running == 0 || !is_bad_value(settings_read_orders().completed))
         return;
-    read_status();
+    (void)read_status();
     if (strstr(person.advice, "correct it: autonomy settings set") != NULL)
         set_good_value();
 }

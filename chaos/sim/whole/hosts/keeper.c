@@ -167,14 +167,19 @@ void worker_crash(struct sim_program *self)
         alarm_set(&self->keeper.next, 0, exit_worker, &self->keeper);
 }
 
-static uint64_t sum_failed_ms(const struct sim_program *self)
+uint64_t worker_failing_for_ms(const struct sim_program *self)
 {
     const uint64_t expired_ms = read_value(self, &self->keeper).fails_from_ms,
                    failing_ms = expired_ms != 0 ? expired_ms : self->host->failing_ms,
                    began_ms = self->keeper.counted_ms;
     if (failing_ms == 0 || !is_web(self))
-        return self->keeper.failed_ms;
-    return self->keeper.failed_ms + world.now_ms - (failing_ms > began_ms ? failing_ms : began_ms);
+        return 0;
+    return world.now_ms - (failing_ms > began_ms ? failing_ms : began_ms);
+}
+
+static uint64_t sum_failed_ms(const struct sim_program *self)
+{
+    return self->keeper.failed_ms + worker_failing_for_ms(self);
 }
 
 void worker_fail_requests(struct sim_program *self, bool fails)

@@ -161,6 +161,8 @@ bool worker_passes(const struct sim_program *self, const struct sim_keeper *keep
 /** The one that has the users. */
 bool worker_serves(const struct sim_program *self);
 struct keeper_status worker_status(const struct sim_keeper *keeper);
+/** For how long this process has now failed every request; 0: it answers some. */
+uint64_t worker_failing_for_ms(const struct sim_program *self);
 struct worker_sample worker_sample(const struct sim_program *self);
 
 /** The number of the value that its worker has started with. */

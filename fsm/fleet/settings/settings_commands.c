@@ -648,13 +648,13 @@ static void continue_undo(struct change *self)
 static void refuse_empty_scope(const struct change *self)
 {
     struct apply *apply = self->apply;
-    apply_refuse(apply, RESULT_SETTINGS_NOT_FOUND, "%s has no settings%s",
-                 settings_name(&self->scope, apply->arena),
-                 apply->level < LEVEL_8
-                     ? ""
-                     : arena_printf(apply->arena,
-                                    " with exactly these labels; see its scopes: autonomy settings show %s",
-                                    self->scope.artifact));
+    apply_refuse(
+        apply, RESULT_SETTINGS_NOT_FOUND, "%s has no settings%s", settings_name(&self->scope, apply->arena),
+        apply->level < LEVEL_8
+            ? ""
+            : arena_printf(apply->arena, "%s; see its scopes: autonomy settings show %s",
+                           self->scope.label_count > 0 ? " with exactly these labels" : " without --labels",
+                           self->scope.artifact));
 }
 
 /* Without a number, a second undo would bring back what the first has removed, and one after a rollback would go a step too far. */

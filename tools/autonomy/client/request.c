@@ -37,6 +37,9 @@ static const char *next_for(struct cli *cli, const struct cluster_answer *answer
     if (command)
         return printable(cli, command);
     const char *next = hint_text(cli, answer->code);
+    const bool is_refusal = answer->status == 409 || answer->status == 422; /* the cluster itself is fine */
+    if (next == NULL && is_refusal && cli->command != NULL)
+        return arena_printf(&cli->arena, "for usage: autonomy %s --help", command_name(cli->command));
     if (next || (answer->status != 503 && answer->status != 504))
         return next;
     return hint_text(cli, answer->status == 503 ? "unavailable" : "timeout");

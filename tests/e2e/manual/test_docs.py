@@ -185,13 +185,14 @@ def test_guides_that_continue_the_tutorial_print_what_they_show():
         cluster.make_people_admins()
         env = dict(os.environ, PATH=f"{BIN}:{os.environ['PATH']}", AUTONOMY_TIMEOUT="30s", **cli_env(cluster))
         for name in "a1", "a2", "a3":
-            stack.enter_context(Host([cluster.nodes[0].url], name=name, values={"PORT": str(free_port())}, **enrol(cluster, name)))
+            stack.enter_context(Host([cluster.nodes[0].url], name=name, labels={"env": "prod"},
+                                     values={"PORT": str(free_port())}, **enrol(cluster, name)))
         run("autonomy wait settled --hosts a1,a2,a3")
         run("".join(re.findall(r"^cat >hello.*?^autonomy artifact build.*?\n", tutorial_script(), re.M | re.S)))
         good, broken = shown_examples("releases.md")
         check(good)
         check(broken, 8)
-        run(good[0].replace("hello-1", "hello-3"))
+        run(good[0].replace("hello-1", "hello-3").replace("--labels env=prod", "--all-hosts"))
         (undo,) = shown_examples("waiting.md")
         check(undo)
         run(undo[0])  # the page says that a script can repeat it

@@ -199,7 +199,7 @@ def test_the_first_screen_with_and_without_a_quorum():
         def flag_value():
             return json.loads(run("flags get FLAG --consistency stale --output json").stdout)["value"]
 
-        status, undo_release, undo_flag, stop = commands
+        status, undo_release, _, undo_flag, stop = commands  # test_settings.py undoes settings
         run("flags define FLAG --type bool --default false --safe false --reason test")
         release_and_set_flag(2)
         for command in status, undo_release, undo_flag:

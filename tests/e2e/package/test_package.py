@@ -426,7 +426,7 @@ def follow_first_release(hosts, page):
     (invite, *page), removal = split_at(page, "members remove")
     download(hosts, page, current_package("--edge"))
     said = follow(hosts, paste(page, r"invite-aut_\S+", follow(hosts, [invite])))
-    assert "shop serves on 2 of 2 hosts" in said and "shop 2 runs on 2 of 2 hosts" in said, said
+    assert "shop for env=prod serves on 2 of 2 hosts" in said and "shop 2 for env=prod runs on 2 of 2 hosts" in said, said
     return removal
 
 

@@ -101,12 +101,13 @@ static uint32_t mend(struct unit *self, const char *version, const char *seal, c
     return count;
 }
 
-static void tell(struct unit *self, char *changed, uint32_t count, uint32_t mended, const struct error *error)
+static void tell(struct unit *self, char *changed, uint32_t count, uint32_t restored,
+                 const struct error *error)
 {
     struct journal *journal = &self->core.journal;
     const int shown = (int)strcspn(changed, "\n");
     log_warn("drift", "files were changed on the host",
-             "artifact=%s count=%u put_back=%u first=%.*s why=\"%s\"", self->name, count, mended, shown,
+             "artifact=%s count=%u put_back=%u first=%.*s why=\"%s\"", self->name, count, restored, shown,
              changed, error->message);
     const uint64_t now_ms = clock_utc_ms();
     const uint64_t look_ms = self->owner.settings->limits.verify_seconds * 1000;
@@ -117,7 +118,8 @@ static void tell(struct unit *self, char *changed, uint32_t count, uint32_t mend
     if (!journal->failed) /* what is said there matters more */
         snprintf(journal->detail, sizeof journal->detail,
                  "%u files of %s were changed on the host, %u are put back: %.*s%s", count,
-                 journal->now.version, mended, shown > 300 ? 300 : shown, changed, count > 1 ? ", ..." : "");
+                 journal->now.version, restored, shown > 300 ? 300 : shown, changed,
+                 count > 1 ? ", ..." : "");
     utf8_mend(journal->detail); /* names have any bytes, and one may be cut off */
     unit_amend(self);
 }
@@ -140,8 +142,8 @@ static void look(struct unit *self)
         char *names = (char *)changed.data, *copy = strdup(names);
         for (const char *at = names; (at = strchr(at, '\n')); at++)
             count++;
-        const uint32_t mended = mend(self, version, seal, names, &error);
-        tell(self, copy, count, mended, &error);
+        const uint32_t restored = mend(self, version, seal, names, &error);
+        tell(self, copy, count, restored, &error);
         free(copy);
     } else if (error.code != ERROR_OK && error.code != ERROR_NOT_FOUND) {
         log_warn("drift", "files can't be compared", "artifact=%s why=\"%s\"", self->name, error.message);

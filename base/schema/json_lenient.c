@@ -13,9 +13,9 @@
 
 #define REPLACEMENT "\xef\xbf\xbd"
 
-/* Each of these appends what the text begins with, mended. @return how many bytes of it they took */
+/* Each of these appends what the text begins with, repaired. @return how many bytes of it they took */
 
-static size_t mend_escape(const char *at, const char *end, struct bytes *out)
+static size_t repair_escape(const char *at, const char *end, struct bytes *out)
 {
     uint32_t unit, low;
     size_t length = end - at > 1 ? 2 : 1;
@@ -32,7 +32,7 @@ static size_t mend_escape(const char *at, const char *end, struct bytes *out)
     return length;
 }
 
-static size_t mend_character(const char *at, const char *end, struct bytes *out)
+static size_t repair_character(const char *at, const char *end, struct bytes *out)
 {
     for (size_t length = 1; length <= 4 && length <= (size_t)(end - at); length++)
         if (utf8_valid(at, length)) {
@@ -43,7 +43,7 @@ static size_t mend_character(const char *at, const char *end, struct bytes *out)
     return 1;
 }
 
-static size_t mend_number(const char *at, const char *end, struct bytes *out)
+static size_t repair_number(const char *at, const char *end, struct bytes *out)
 {
     size_t length = 1;
     while (at + length < end && at[length] != '\0' && strchr("0123456789.eE+-", at[length]) != NULL)
@@ -66,17 +66,17 @@ static size_t mend_number(const char *at, const char *end, struct bytes *out)
     return length;
 }
 
-static void mend_text(const char *at, const char *end, struct bytes *out)
+static void repair_text(const char *at, const char *end, struct bytes *out)
 {
     bool inside = false;
     while (at < end) {
         inside = inside != (*at == '"');
         if (inside && *at == '\\')
-            at += mend_escape(at, end, out);
+            at += repair_escape(at, end, out);
         else if (!inside && (*at == '-' || (*at >= '0' && *at <= '9')))
-            at += mend_number(at, end, out);
+            at += repair_number(at, end, out);
         else
-            at += mend_character(at, end, out);
+            at += repair_character(at, end, out);
     }
 }
 
@@ -85,8 +85,8 @@ enum error_code json_parse_leniently(struct span text, struct json_t **out, stru
     struct error strict = {0};
     if (json_parse(text, out, &strict) == ERROR_OK)
         return ERROR_OK;
-    SCOPED_BYTES(mended, 0);
+    SCOPED_BYTES(repaired, 0);
     if (text.bytes > 0)
-        mend_text(text.data, (const char *)text.data + text.bytes, &mended);
-    return json_parse(bytes_span(&mended), out, error);
+        repair_text(text.data, (const char *)text.data + text.bytes, &repaired);
+    return json_parse(bytes_span(&repaired), out, error);
 }

@@ -164,8 +164,8 @@ static const char *find_withdrawal_elsewhere(struct reader reader, const struct 
     SCOPED_ARENA(arena, PLAN_LINEUP_BYTES);
     if (plan_environment(&all, plan) == PRODUCTION &&
         plan_find_rollback_elsewhere(reader, plan, true, &arena, &other))
-        text =
-            arena_printf(plan->arena, "this file was rolled back on other hosts, in plan %s", other.plan_id);
+        text = arena_printf(plan->arena, "this file was rolled back on other hosts, in release %s",
+                            other.plan_id);
     return text;
 }
 

@@ -157,16 +157,17 @@ static void inherit_setting(struct bequest *self, enum policy_setting setting, s
             policy_setting_copy(&theirs, setting, plan->arena, shaped);
             source = earlier;
         } else if (setting == POLICY_ONE_PER) {
-            self->fault = arena_printf(plan->arena,
-                                       "plan %s had one_per: %s, and plan %s had one_per: %s; say which "
-                                       "holds with --one-per, or release to their hosts separately",
-                                       source->plan_id, source->one_per, earlier->plan_id, earlier->one_per);
+            self->fault =
+                arena_printf(plan->arena,
+                             "release %s had one_per: %s, and release %s had one_per: %s; say which "
+                             "holds with --one-per, or release to their hosts separately",
+                             source->plan_id, source->one_per, earlier->plan_id, earlier->one_per);
         }
     }
     if (source == NULL)
         return;
     plan->policy.filled |= source->policy.filled & POLICY_BIT(setting);
-    policy_add_note(plan, arena_printf(plan->arena, "inherited from plan %s: %s: %s", source->plan_id,
+    policy_add_note(plan, arena_printf(plan->arena, "inherited from release %s: %s: %s", source->plan_id,
                                        policy_setting_names[setting],
                                        policy_setting_say(shaped, setting, plan->arena)));
 }

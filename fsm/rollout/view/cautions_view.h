@@ -7,7 +7,7 @@
 struct json_t;
 
 /** A trial's `warnings` have had this sentence since before there were cautions. */
-#define CAUTION_NO_PROMETHEUS "Prometheus judged plan %s, but won't judge this one"
+#define CAUTION_NO_PROMETHEUS "Prometheus judged release %s, but won't judge this one"
 
 extern const struct schema caution_shape;
 

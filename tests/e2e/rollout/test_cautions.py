@@ -80,7 +80,7 @@ def test_every_weaker_setting_is_named():
         assert losses(strict) == losses({**strict, "guard": {**guard, "prove_seconds": 900, "early_percent": 1, "max_parallel": 1}}) == {}
         assert (found := losses(lax)) == {
             "guard.prove_seconds": "a proof time of 10m, and this release has 5m",
-            "guard.prometheus": "Prometheus judged plan p1, but won't judge this one",
+            "guard.prometheus": "Prometheus judged release p1, but won't judge this one",
             "guard.has_compare": "`compare` in its artifact.yaml, and this release doesn't",
             "guard.approve_after": "an approval after canary and early, and this release doesn't",
             "guard.early_percent": "early_percent: 2, and this release has 5",

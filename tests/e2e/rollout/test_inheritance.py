@@ -25,7 +25,7 @@ def test_forgotten_settings_are_inherited():
         cli(cli_env(cluster), "wait", "plan", "shop-1")
         said = release(cluster, two, "--dry-run")
         for setting in "one_per: env", "approve_after: rest", "error_rate_bps: 200", "switch: DISABLE_NEW":
-            assert f"inherited from plan shop-1: {setting}\n" in said, said
+            assert f"inherited from release shop-1: {setting}\n" in said, said
         nothing = write_plan(cluster, "guard: {approve_after: none, prometheus: none}\nmonitor: {error_rate_bps: none, switch: none}")
         assert "inherited" not in release(cluster, two, *nothing, "--one-per", "none", "--dry-run")
 
@@ -72,7 +72,7 @@ def test_file_that_was_rolled_back_in_staging_is_refused():
         release(cluster, two, *STAGING)
         shop.undo(*STAGING, "--wait")
         said = release(cluster, two, *PROD, code=1)
-        assert "on other hosts, in plan shop-2" in said and "--despite withdrawn" in said and shop.starts()[1] == "1", said
+        assert "on other hosts, in release shop-2" in said and "--despite withdrawn" in said and shop.starts()[1] == "1", said
         release(cluster, two, *PROD, "--despite", "withdrawn")
         assert "nothing new is released" in release(cluster, two, *PROD)
 

@@ -126,7 +126,7 @@ def test_stalled_rollback_and_its_remedies():
         shop.ship("1")
         shop.ship("2")
         shop.ship("3", words=["--one-per", "env"])
-        assert "inherited from plan prod-3: one_per: env" in run(shop.cluster, "release", shop.pack("4").path, "--dry-run")
+        assert "inherited from release prod-3: one_per: env" in run(shop.cluster, "release", shop.pack("4").path, "--dry-run")
         assert "stage by stage" in preview(shop.cluster, "/v1/rollouts/prod-3/recover", strategy="rollback")["text"]
         (shop.cluster.folder / "broken-2").touch()
         said = shop.undo("--wait", code=9)

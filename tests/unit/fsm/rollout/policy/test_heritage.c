@@ -7,9 +7,9 @@
 #define ONE_PER(x)             ", 'one_per': '" #x "'"
 #define CEILING(x)             ", 'monitor': {'error_rate_bps': " #x "}"
 #define HAS_CHECKS             ", 'probe': 'present', 'counters': 'present'"
-#define FROM(plan)             "'inherited from plan " plan ": "
+#define FROM(plan)             "'inherited from release " plan ": "
 #define NOTHING                "missing"
-#define ELSEWHERE              "this file was rolled back on other hosts, in plan a"
+#define ELSEWHERE              "this file was rolled back on other hosts, in release a"
 #define RELEASED(plan_id, ...) (RELEASE(plan_id, __VA_ARGS__), complete_plan(plan_id))
 #define NOTES(...)                                                                                           \
     read_trial_notes((struct release){.plan_id = "next", .version = "9", .labels = __VA_ARGS__})
@@ -89,7 +89,8 @@ static void wide_release_takes_the_strictest_and_guesses_no_label(void **state)
     (void)state;
     RELEASED("a", "2", PROD, .members = ONE_PER(role) CEILING(100));
     RELEASED("b", "3", STAGING, .members = ONE_PER(rack) CEILING(200));
-    assert_non_null(strstr(TRY_RELEASE("c", "4"), "plan b had one_per: rack, and plan a had one_per: role"));
+    assert_non_null(
+        strstr(TRY_RELEASE("c", "4"), "release b had one_per: rack, and release a had one_per: role"));
     assert_string_equal(NOTES(NULL, .members = ONE_PER(role)), "[" FROM("a") "error_rate_bps: 100']");
 }
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/amount.h"
 #include "fsm/attention/name_table.h"
 #include "fsm/attention/serving.h"
 #include "fsm/fleet/host.h"
@@ -11,6 +12,7 @@
 
 #define PLACE_MS    15000u /* up to twice as long, so that the hosts of a fleet aren't all read at once */
 #define FRESH_MS    90000u /* three reports of an idle agent */
+#define FORWARD_MS  5000u  /* in which the leader has heard a reading */
 #define RATE_MS     20000u
 #define USAGE_MS    2000u /* at least */
 #define WORKERS_MAX 1000u /* of all artifacts together, beyond the first few of each */
@@ -131,10 +133,22 @@ static struct usage find_recent_usage(const struct kept_reading *kept)
     return usage;
 }
 
+/* A node keeps the last reading of a host that has moved to another node. The last leader has heard newer ones. */
+static bool have_errors_ended(const struct collector *self, const struct kept_reading *kept)
+{
+    const struct pulses *inherited = self->inherited;
+    if (inherited == NULL || kept->window.errors == 0 ||
+        self->now_ms - kept->heard_ms < amount_above(self->out->wall_ms, inherited->wall_ms) + FORWARD_MS)
+        return false;
+    const struct pulse_worker *worker =
+        pulses_find_worker(inherited, kept->artifact, kept->host, kept->version);
+    return worker == NULL || worker->rating == ERRORS_ACCEPTABLE;
+}
+
 static bool add_reading(void *context, struct kept_reading *kept)
 {
     struct collector *self = context;
-    const bool is_fresh = self->now_ms <= kept->heard_ms + FRESH_MS;
+    const bool is_fresh = self->now_ms <= kept->heard_ms + FRESH_MS && !have_errors_ended(self, kept);
     if (is_outdated(self, kept) || host_name_is_staged(kept->artifact))
         return true;
     struct collection *collection = find_collection(self, kept->artifact);

@@ -101,8 +101,9 @@ static bool has_room(const struct hearing *self)
     if (request->asker != TURN_PLAN_LEASE)
         return budget_count_free(request->limit, request->switching, request->down,
                                  self->standing <= self->rules->serving ? CLAIM_SERVING : CLAIM_OUT) > 0;
-    /* If a reader has gone down since the host got its slot, we have taken it out already. */
+    /* We have taken the host out already if we have harmed a neighbour, or a reader has gone down since it got its slot. */
     return self->standing > (node->budget.was_down ? STANDING_PARTLY_UP : STANDING_UP) ||
+           (self->apply->level >= LEVEL_8 && request->row->harmed != NULL) ||
            budget_allows_stop(request->peers.plan, node->stage, request->host->host_id);
 }
 

@@ -60,12 +60,21 @@ static const char *find_harmed(const struct host *host, const struct host_artifa
     return NULL;
 }
 
+/* Another version or other settings may end the harm, but only once the agent has begun: an order can still be withdrawn. */
+static bool is_changing_for_plan(const struct host_artifact *row)
+{
+    const enum artifact_activity activity = host_last_status(row).activity;
+    return host_row_has_offer(row) ? host_activity_is_switch(activity)
+                                   : activity == ACTIVITY_RESTARTING && row->restart_id != NULL &&
+                                         row->start.revision != NULL && !row->start.is_urgent;
+}
+
 bool lease_take_report(const struct host *host, struct host_artifact *row, uint64_t request, uint64_t now_ms)
 {
     const enum lease_state before = row->lease;
     const bool asks = request != 0 && request != row->told.lease;
     row->told.lease = request;
-    if (host_row_has_offer(row) && host_activity_is_switch(host_last_status(row).activity))
+    if (is_changing_for_plan(row))
         row->harmed = NULL;
     else if (request == 0 || asks)
         row->harmed = find_harmed(host, row);

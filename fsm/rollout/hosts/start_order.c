@@ -56,7 +56,8 @@ void start_send_order(struct slots *slots, struct seat *seat, const char *revisi
                                                                   : start->refused};
     row->restart_id = start->id;
     row->holds_restart = false;
-    row->harmed = is_forward && revision != NULL ? NULL : row->harmed;
+    if (is_forward && revision != NULL && start->is_urgent) /* lease.c waits for other orders to begin */
+        row->harmed = NULL;
     write_row(slots, &host, row);
     const struct node_budget before = seat->node.budget;
     slots_take(slots, seat);

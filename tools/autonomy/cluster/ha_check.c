@@ -1,4 +1,4 @@
-/* `autonomy cluster check`: an exit code for scripts that are about to stop a node. */
+/* `autonomy cluster check`: an exit code for scripts that are about to stop a node. The node decides, in node/requests/margin.c. */
 #include <jansson.h>
 #include <string.h>
 

@@ -56,6 +56,12 @@ PINNED_WITH_SETTINGS = {
     "canary_awaits_an_undo_of_settings": "sim-whole --scenario sick-day --minutes 1 --seeds 17994186930922..17994186930922",
     "correction_outlives_its_last_host": "sim-whole --scenario sick-day --minutes 1 --seeds 2027011023..2027011023",
     "later_release_hides_a_failed_rollback": "sim-whole --scenario sick-day --minutes 1 --seeds 2027011907..2027011907",
+    "passed_over_host_leaves_bad_settings": "sim-whole --scenario sick-day --minutes 1 --seeds 2027011282..2027011282",
+    "harm_outlasts_withdrawn_settings": "sim-whole --scenario sick-day --minutes 1 --seeds 2027011484..2027011484",
+    "canary_has_settings_that_are_being_undone": "sim-whole --scenario sick-day --minutes 1 --seeds 2027012299..2027012299",
+    "replaced_settings_keep_a_host_down": "sim-whole --scenario sick-day --minutes 1 --seeds 2027012577..2027012577",
+    "two_harmed_hosts_get_a_fix": "sim-whole --scenario sick-day --minutes 1 --seeds 2027012828..2027012828",
+    "new_leader_has_an_old_reading": "sim-whole --scenario bad-day --minutes 2 --seeds 2027013096..2027013096",
     "tries_of_settings_hide_a_stall": "sim-whole --scenario sick-day --minutes 1 --seeds 81..81",
 }
 FIXED = {
@@ -81,7 +87,7 @@ FIXED = {
     "whole_conversions": "sim-whole --scenario conversion --seeds 1..60",
     "whole_tight_spots": "sim-whole --scenario tight-spot --seeds 1..20",
     "whole_rules": "sim-whole --scenario rules --seeds 1..62",  # each row twice
-    "whole_settings_rules": "sim-whole --scenario settings-rules --seeds 1..75",  # each row three times
+    "whole_settings_rules": "sim-whole --scenario settings-rules --seeds 1..90",  # each row three times
     "explore_three_hosts": "sim-whole --scenario explore --seeds 1..133",
     "explore_two_hosts": "sim-whole --scenario explore --seeds 134..266",
     "explore_settings": "sim-whole --scenario explore-settings --seeds 1..35",

@@ -77,6 +77,7 @@ struct fleet {
     bool sends_no_windows;              /* like an older agent, so the nodes have to measure error rates */
     bool reports_usage;                 /* workers have a latency, so releases look for signs */
     uint64_t request_ms;                /* between two requests to a worker; 0: a hundred come each second */
+    uint64_t spared_percent;            /* of requests, which a failing worker still answers */
     uint64_t cold_ms;                   /* for which every worker is slow after its start */
     const struct sim_version *versions; /* by number; NULL: the last digit decides */
     const struct sim_value *values;     /* of the one setting, by number; NULL: all are sound */

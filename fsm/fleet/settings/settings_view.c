@@ -5,6 +5,7 @@
 
 #include "base/schema/json_text.h"
 #include "base/schema/shape.h"
+#include "fsm/fleet/evidence.h"
 #include "fsm/fleet/restart.h"
 #include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/record/plan_target.h"
@@ -99,7 +100,7 @@ static bool survey_host(void *context, struct span key, struct span value)
         const struct host_artifact *row = host_artifact(&host, everyone.artifact);
         self->total++;
         self->behind += restart_row_lacks(row, self->scope->completed);
-        self->uncounted += !row->evidence.counts;
+        self->uncounted += !row->evidence.counts && evidence_says_up(&row->told);
         if (host.silent_ms == 0 && !host.is_overdue)
             name_obstacles(self, &host, row->told.revision, &one);
     }

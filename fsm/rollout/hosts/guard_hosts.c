@@ -309,7 +309,7 @@ bool guard_hurries_host(const struct slots *slots, const struct seat *seat)
         evidence_is_switching(slots->seats->row) ||
         slots->apply->time_ms < guard_find_hurry_ms(slots->seats, plan))
         return false;
-    return start_host_only_fails_requests(slots->seats) ||
+    return start_host_needs_repair(slots->seats, plan) ||
            (plan->start.marks[START_MARK_FAILING] == 0 &&
             (start_host_is_hopeless(slots->seats) || slots_find_claim(slots, seat) != CLAIM_SERVING));
 }
@@ -464,9 +464,8 @@ void guard_judge_host(struct apply *apply, const struct seats *seats, struct sea
     struct plan_node *node = &seat->node;
     const struct peers peers = find_peers(apply, seat);
     const char *failure = find_failure(apply, seats, seat);
-    const bool is_shielded =
-        is_left_to_other_monitor(seats, seat) ||
-        (node->start.mark == START_MARK_REPAIRED && node->start.failing == FAILS_NEARLY_ALL);
+    const bool is_shielded = is_left_to_other_monitor(seats, seat) ||
+                             (node->start.mark == START_MARK_REPAIRED && node->start.failing != FAILS_FEW);
     struct monitor_counts counted = {0};
     plan->flags.was_read |= plan_stages_flags(plan) && host_guess_flags_read(seats->row);
     guard->has_started |= node->exposed;

@@ -1,4 +1,4 @@
-/* Hosts that prove nothing about a release: the earlier version fails there too, or they have never answered.
+/* Hosts that prove nothing about a change: the earlier version or settings fail there too, or they have never answered.
  *
  * One that was down when its turn began is in no stage until it recovers, so it neither fills a quota nor fails the release. One that
  * was serving keeps its place, and its failure counts as soon as the earlier version serves again. */
@@ -64,10 +64,15 @@ static bool is_untested_machine(const struct seats *seats, const struct seat *se
            seat->node.state == NODE_FAILED && host_row_has_nothing(seats->row);
 }
 
-/* If the earlier version serves again only with other settings, those that it had may have failed both. */
-static bool has_other_settings_since(const struct seats *seats, const struct seat *seat)
+/* If the earlier version serves again only with other settings, those that it had may have failed both. The same goes for settings
+ * that are being taken back. */
+static bool may_have_failed_for_settings(const struct seats *seats, const struct seat *seat)
 {
     const struct host_start *start = &seats->row->start;
+    const struct plan *change = seats_find_unproven_settings(seats);
+    if (seat->node.state == NODE_FAILED && change != NULL && change != seat->plan && change->start.is_undo &&
+        !revisions_are_same(change->start.revision, seats->row->told.revision))
+        return true;
     return seat->node.state == NODE_FAILED && start->revision != NULL &&
            revisions_are_same(start->revision, seats->row->told.revision) &&
            (!start->has_ended || start->ended_ms > seat->node.failed_ms) &&
@@ -95,19 +100,23 @@ static bool was_sick_before(const struct seats *seats, const struct seat *seat)
     return applies(seats, plan) && (plan->current > 0 || !plan->artifact.no_rollback) && can_be_sick(seats) &&
            seats->row->harmed == NULL &&
            (standing_is_down_since(&seats->host, seats->row, plan->stages[0].opened_ms) ||
-            has_other_settings_since(seats, seat) ||
+            may_have_failed_for_settings(seats, seat) ||
             (seat->node.state == NODE_FAILED &&
              (seat->node.budget.was_crashing || hides_its_fault(seats, seat) ||
               (seat->node.budget.was_down && standing_is_down(&seats->host, seats->row)))));
+}
+
+/* A failure rolls a change of settings back only once its host serves with the earlier ones; until then, the change only stops.
+ * A restart, and an undo without a revision of its own, are never rolled back. */
+static bool proves_settings_bad(const struct seats *seats, const struct seat *seat, uint64_t now_ms)
+{
+    return seat->plan->start.is_new && start_host_has_returned(seats, seat, now_ms);
 }
 
 /* The host is going back, or has, and doesn't serve there. */
 static bool fails_on_earlier_version(const struct seats *seats, const struct seat *seat, uint64_t now_ms)
 {
     const struct host_status status = host_last_status(seats->row);
-    if (plan_kind(seat->plan)->way_back !=
-        BACK_BY_ROLLBACK) /* an undo that has no revision of its own is never rolled back */
-        return !seat->plan->start.is_new || !start_host_has_returned(seats, seat, now_ms);
     return applies(seats, seat->plan) && !host_row_has_nothing(seats->row) &&
            !serves_steadily(seats, now_ms) &&
            (status.activity == ACTIVITY_RETURNING ||
@@ -122,7 +131,9 @@ bool guard_excuse_failure(const struct apply *apply, const struct seats *seats, 
     if (standing_is_shaky(seats->row, apply->time_ms)) /* no report says that it has stopped crashing */
         seat->plan->budget.look_ms =
             plan_earlier(seat->plan->budget.look_ms, apply->time_ms + EVIDENCE_STEADY_MS);
-    return was_sick || fails_on_earlier_version(seats, seat, apply->time_ms);
+    return was_sick || (plan_kind(seat->plan)->way_back == BACK_BY_ROLLBACK
+                            ? fails_on_earlier_version(seats, seat, apply->time_ms)
+                            : !proves_settings_bad(seats, seat, apply->time_ms));
 }
 
 static bool has_stayed_sick(const struct seats *seats, const struct seat *seat)

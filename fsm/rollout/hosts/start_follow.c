@@ -104,6 +104,17 @@ static bool starts_in_vain(const struct slots *slots, const struct seat *seat)
            semver_meets(host->agent_version, ">=0.8.0");
 }
 
+/* An order would end the version's trial and take the blame for its errors, while the agent wouldn't even begin. A repair is the
+ * likelier cure. */
+uint64_t start_find_embargo_ms(const struct seats *seats, const struct plan *plan)
+{
+    for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
+        if (seat->there && seat->node.unproven && seat->plan->phase == PLAN_ACTIVE &&
+            plan_is_guarded(seat->plan) && !plan->start.is_undo && !plan->start.is_repair)
+            return seat->node.activated_ms + PLAN_HEALTHY_SECONDS_DEFAULT * 1000;
+    return 0;
+}
+
 /* One order at a time, and a version goes first. An urgent order doesn't wait behind one that is held for a window.
  * An order would keep the completed revision from a host that is about to start after its maintenance. */
 bool start_host_is_free(const struct slots *slots, const struct seat *seat, bool is_urgent)
@@ -115,6 +126,8 @@ bool start_host_is_free(const struct slots *slots, const struct seat *seat, bool
     const bool is_idle = (row->restart_id == NULL || passes_held) &&
                          !host_activity_is_switch(host_last_status(row).activity) && slot != SLOT_SWITCHING &&
                          slot != SLOT_RECALLED;
+    if (!is_urgent && slots->apply->time_ms < start_find_embargo_ms(slots->seats, seat->plan))
+        return false;
     return (is_idle || starts_in_vain(slots, seat)) && !host_row_has_offer(row) && slots->admitted == NULL &&
            !start_host_is_silent(&slots->seats->host) && !slots_is_away(slots) &&
            slots->seats->host.followed == NULL && !gives_way_to_settings(slots->seats, seat) &&
@@ -168,9 +181,8 @@ static void give_turn(struct slots *slots, struct seat *seat)
         return;
     const bool hurries = seat->node.stage > 0 && guard_hurries_host(slots, seat);
     seat->node.start.failing = standing_failing(&slots->seats->host, slots->seats->row);
-    plan->start.has_met_trouble |= seat->node.stage == 0 && seat->node.start.failing != FAILS_FEW;
     if (seat->node.stage == 0)
-        plan->start.was_hopeless = start_host_is_hopeless(slots->seats);
+        start_note_first_host(slots, seat);
     start_note_way_back(slots, seat);
     start_move_seat(slots->apply, seat, NODE_OFFERED);
     start_send_order(slots, seat, plan->start.revision);
@@ -191,13 +203,14 @@ static void send_without_turn(struct slots *slots, struct seat *seat, enum start
     seat->refusal = (struct refusal){.is_refused = false};
 }
 
-/* The host has missed the completed revision, whose plan was replaced by the seat's plan. */
+/* The plan that would have given the host the completed revision was replaced by the seat's plan. */
 static bool needs_way_back_now(const struct slots *slots, const struct seat *seat)
 {
     const struct host_told *told = &slots->seats->row->told;
     const struct plan_start *start = &seat->plan->start;
     return start->is_new && start->phase == RESTART_STOPPED && plan_is_under_way(seat->plan) &&
-           told->is_behind && revisions_are_same(told->revision, start->way_back) &&
+           ((told->is_behind && revisions_are_same(told->revision, start->way_back)) ||
+            start_holds_replaced_failure(slots->seats, seat->plan)) &&
            start_host_is_hopeless(slots->seats);
 }
 
@@ -231,9 +244,10 @@ void starts_give_order(struct slots *slots)
             standing_of(&seats->host, seats->row) == STANDING_DRAINED)
             continue;
         const enum start_move move = start_find_wish(slots, seat).move;
-        if (move == START_IN_TURN && needs_way_back_now(slots, seat))
+        if (move == START_IN_TURN && needs_way_back_now(slots, seat)) {
+            start_note_way_back(slots, seat);
             send_without_turn(slots, seat, START_BACK);
-        else if (move == START_IN_TURN)
+        } else if (move == START_IN_TURN)
             give_turn(slots, seat);
         else if (move == START_BACK && !seat->node.start.has_way_back)
             seat->plan->guard.score.detail.signs.cross_check = CROSS_ABANDONED;

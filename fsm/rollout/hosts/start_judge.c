@@ -12,8 +12,9 @@
 #include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/turns/standing.h"
 
-#define WARM_MS    15000u /* how long a new worker may still fail its requests */
-#define FAILS_MORE "its new worker passes its probe, but fails more of its requests than the old one"
+#define WARM_MS      15000u /* how long a new worker may still fail its requests */
+#define NEVER_SERVED "its worker hasn't served with those settings"
+#define FAILS_MORE   "its new worker passes its probe, but fails more of its requests than the old one"
 
 static bool is_up(const struct seats *seats)
 {
@@ -39,7 +40,8 @@ static bool has_better_peer(const struct slots *slots, const struct seat *seat)
         .any_does_better;
 }
 
-bool start_host_only_fails_requests(const struct seats *seats)
+/* The host passes its probe, but fails nearly all requests. */
+static bool only_fails_requests(const struct seats *seats)
 {
     return is_up(seats) && standing_failing(&seats->host, seats->row) == FAILS_NEARLY_ALL;
 }
@@ -49,14 +51,39 @@ static bool has_warmed_up(const struct seats *seats, uint64_t now_ms)
     return now_ms >= seats->row->evidence.healthy_ms + WARM_MS;
 }
 
-bool start_host_keeps_failing(const struct seats *seats, uint64_t now_ms)
+static bool keeps_failing(const struct seats *seats, uint64_t now_ms)
 {
-    return start_host_only_fails_requests(seats) && has_warmed_up(seats, now_ms);
+    return only_fails_requests(seats) && has_warmed_up(seats, now_ms);
+}
+
+bool start_host_needs_repair(const struct seats *seats, const struct plan *plan)
+{
+    return is_up(seats) && standing_failing(&seats->host, seats->row) >=
+                               (plan->start.has_met_trouble ? FAILS_MANY : FAILS_NEARLY_ALL);
+}
+
+void start_note_first_host(const struct slots *slots, const struct seat *seat)
+{
+    struct plan_start *start = &seat->plan->start;
+    const bool is_failing = seat->node.start.failing != FAILS_FEW;
+    start->has_met_trouble |= is_failing;
+    start->was_hopeless = start_host_is_hopeless(slots->seats);
+    start->was_outage =
+        is_failing && plan_kind(seat->plan)->way_back == BACK_BY_RETURN && !has_better_peer(slots, seat);
+    start->recovered_ms = 0;
+}
+
+/* All hosts were failing before the first one's turn, and it does no better since. That says nothing about the change. */
+static bool is_still_in_outage(const struct seats *seats, const struct seat *seat)
+{
+    const struct plan *plan = seat->plan;
+    return plan->start.was_outage && plan->current == 0 && seat->node.stage == 0 && is_up(seats) &&
+           standing_failing(&seats->host, seats->row) == seat->node.start.failing;
 }
 
 bool start_host_is_hopeless(const struct seats *seats)
 {
-    return !is_up(seats) || start_host_only_fails_requests(seats);
+    return !is_up(seats) || only_fails_requests(seats);
 }
 
 static bool deserves_second_try(const struct seat *seat)
@@ -99,14 +126,20 @@ bool start_host_has_outlived_outage(const struct slots *slots, const struct seat
 bool start_host_is_doubtful(const struct seats *seats, const struct seat *seat)
 {
     const struct plan *plan = seat->plan;
-    const bool has_no_baseline = (plan->start.is_undo || seat->node.start.failing == FAILS_NEARLY_ALL) &&
-                                 !plan->start.is_automatic && plan->current == 0 && plan_is_under_way(plan);
+    const bool is_first_trial = !plan->start.is_automatic && plan->current == 0 && plan_is_under_way(plan),
+               has_no_baseline = plan->start.is_undo || seat->node.start.failing == FAILS_NEARLY_ALL;
     if (seat->node.state != NODE_ACTIVATED || !is_up(seats) || !seat_has_arrived(seats, seat))
         return false;
-    if (has_no_baseline && start_host_only_fails_requests(seats))
+    if (is_first_trial &&
+        (is_still_in_outage(seats, seat) || (has_no_baseline && only_fails_requests(seats))))
         return true;
     return !plan->start.is_undo && standing_failing(&seats->host, seats->row) > seat->node.start.failing &&
            plan_is_under_way(plan) && plan->current > 0;
+}
+
+bool start_host_stays_doubtful(const struct seats *seats, const struct seat *seat, uint64_t now_ms)
+{
+    return start_host_is_doubtful(seats, seat) && (seat->plan->current > 0 || has_warmed_up(seats, now_ms));
 }
 
 void start_move_seat(struct apply *apply, struct seat *seat, enum node_state to)
@@ -228,25 +261,40 @@ static bool has_got_worse(const struct slots *slots, const struct seat *seat)
     return rates.any_does_better || !rates.any_is_up;
 }
 
+static void note_recovery(const struct slots *slots, const struct seat *seat)
+{
+    struct plan_start *start = &seat->plan->start;
+    if (seat->node.stage == 0)
+        start->recovered_ms = is_still_in_outage(slots->seats, seat) && has_better_peer(slots, seat)
+                                  ? plan_earlier(start->recovered_ms, slots->apply->time_ms)
+                                  : 0;
+}
+
 /* A first host that failed as badly before its turn passes every comparison with its own past.
- * Its peers may take longer to show an outage that has just begun. */
+ * Its peers may take longer to show an outage that has just begun, and it may take longer to show the end. */
 static bool lags_behind_peers(const struct slots *slots, const struct seat *seat)
 {
     const struct plan *plan = seat->plan;
-    return plan->current == 0 && seat->node.stage == 0 && seat->node.start.failing == FAILS_NEARLY_ALL &&
-           slots->apply->time_ms >=
-               standing_failing_ms(&slots->seats->host, slots->seats->row) + 2 * WARM_MS &&
-           (plan->start.is_new || !plan->start.is_undo) &&
-           start_host_keeps_failing(slots->seats, slots->apply->time_ms) && has_better_peer(slots, seat);
+    const struct seats *seats = slots->seats;
+    const uint64_t now_ms = slots->apply->time_ms;
+    if (plan->current > 0 || seat->node.stage != 0 || (plan->start.is_undo && !plan->start.is_new))
+        return false;
+    if (plan->start.was_outage)
+        return plan->start.recovered_ms != 0 && now_ms >= plan->start.recovered_ms + 2 * WARM_MS;
+    return seat->node.start.failing == FAILS_NEARLY_ALL && keeps_failing(seats, now_ms) &&
+           now_ms >= standing_failing_ms(&seats->host, seats->row) + 2 * WARM_MS &&
+           has_better_peer(slots, seat);
 }
 
 /* The host may have a fault of its own, so other hosts have their try, as if it had stayed down. While all
  * hosts fail, the first host of an undo keeps its settings, because the rollback of a version may need
- * them. */
+ * them. If the others then recover, lags_behind_peers() blames the undo. */
 static bool is_too_sick_to_tell(const struct slots *slots, const struct seat *seat)
 {
     if (seat->node.start.failing != FAILS_NEARLY_ALL || !seat->node.unproven ||
-        !plan_is_under_way(seat->plan) || !start_host_keeps_failing(slots->seats, slots->apply->time_ms))
+        !plan_is_under_way(seat->plan) || !keeps_failing(slots->seats, slots->apply->time_ms))
+        return false;
+    if (seat->plan->start.is_undo && seat->plan->start.is_new && is_still_in_outage(slots->seats, seat))
         return false;
     if ((seat->node.stage > 0 || seat->plan->start.is_undo) && !has_better_peer(slots, seat))
         return false;
@@ -264,11 +312,18 @@ static bool takes_blame(const struct seats *seats, const struct seat *seat)
     return seat->node.stage == 0 && (plan->current == 0 || seat->node.start.has_way_back);
 }
 
-/* The monitor's baseline is mostly older than an outage, so a host that failed nearly everything before its turn is compared with its peers. */
+/* The monitor's baseline is mostly older than an outage, so a host that was failing before its turn is compared with its peers. */
 static bool shares_old_trouble(const struct slots *slots, const struct seat *seat)
 {
-    return seat->plan->current == 0 && seat->node.start.failing == FAILS_NEARLY_ALL &&
-           !has_better_peer(slots, seat);
+    return is_still_in_outage(slots->seats, seat) ||
+           (seat->plan->current == 0 && seat->node.start.failing == FAILS_NEARLY_ALL &&
+            !has_better_peer(slots, seat));
+}
+
+/* The revision has come with another version, or with a restart that one has cut short. */
+static bool has_never_served(const struct seats *seats, const struct seat *seat)
+{
+    return !seat->node.ran && !host_row_has_offer(seats->row) && !host_row_is_changing(seats->row);
 }
 
 static const char *find_harm(struct slots *slots, struct seat *seat)
@@ -281,8 +336,8 @@ static const char *find_harm(struct slots *slots, struct seat *seat)
             return suspicion;
         plan_renew_watch(slots->apply, plan);
     }
-    if (!seat->node.ran && !host_row_has_offer(slots->seats->row) && !host_row_is_changing(slots->seats->row))
-        return "its worker hasn't served with those settings";
+    if (has_never_served(slots->seats, seat))
+        return NEVER_SERVED;
     const bool had_no_order = !text_same(slots->seats->row->start.plan_id, plan->plan_id);
     /* the host's crashes predate the plan */
     if (!seats_blame(slots->seats, seat) || (had_no_order && !plan->start.is_new))
@@ -292,7 +347,7 @@ static const char *find_harm(struct slots *slots, struct seat *seat)
     if (has_got_worse(slots, seat))
         return FAILS_MORE;
     if (lags_behind_peers(slots, seat))
-        return "it fails nearly all its requests, while other hosts answer theirs";
+        return "it keeps failing its requests, while other hosts answer theirs";
     return guard_find_harm(slots->apply, slots->seats, seat);
 }
 
@@ -367,8 +422,12 @@ void start_judge_host(struct slots *slots, struct seat *seat)
         note_arrival_without_turn(slots, seat);
     if (node->state == NODE_ACTIVATED && !node->ran && is_up(seats))
         node->ran = seat->changed = true;
+    /* Only a failed host leaves the revision, also if it was passed over. */
+    if (node->state == NODE_ACTIVATED && guard_has_passed_over(seat) && has_never_served(seats, seat))
+        fail_host(slots, seat, NEVER_SERVED);
     if (node->state != NODE_ACTIVATED || node->stage == PLAN_STAGE_NONE)
         return;
+    note_recovery(slots, seat);
     if (seat_has_arrived(seats, seat) && is_too_sick_to_tell(slots, seat)) {
         fail_host(slots, seat, "it fails nearly all its requests, as it did before");
         node->budget.failed_while_sick = true;

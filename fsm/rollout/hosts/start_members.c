@@ -103,6 +103,14 @@ void start_find_stage(const struct slots *slots, struct seat *seat)
     seat->changed = true;
 }
 
+bool start_holds_replaced_failure(const struct seats *seats, const struct plan *plan)
+{
+    const struct host_artifact *row = seats->row;
+    return plan->start.replaced != NULL && text_same(row->told.revision, plan->start.replaced) &&
+           text_same(row->start.revision, plan->start.replaced) && row->start.has_ended &&
+           row->start.outcome != HOST_RESTARTED;
+}
+
 /* A host may have returned from the completed revision, or may still have production's revision before its
  * environment gets its first. A late host holds the new revision before its turn, so the plan also notes
  * the way back when it first meets the host. */
@@ -116,10 +124,11 @@ void start_note_way_back(const struct slots *slots, struct seat *seat)
     if (own->has_way_back && revisions_are_same(held, start->revision))
         return;
     const bool is_older = start->way_back != NULL && settings_have_failed(seats->row, start->way_back);
-    const bool keeps_held = start->is_new && held != NULL &&
-                            (is_older || text_same(held, start->replaced) ||
-                             settings_find_shared(apply_reader(slots->apply), &seats->host, slots->artifact,
-                                                  held, slots->apply->arena, &shared));
+    const bool keeps_held =
+        start->is_new && held != NULL &&
+        (is_older || (text_same(held, start->replaced) && !start_holds_replaced_failure(seats, seat->plan)) ||
+         settings_find_shared(apply_reader(slots->apply), &seats->host, slots->artifact, held,
+                              slots->apply->arena, &shared));
     own->way_back = keeps_held ? held : NULL;
     own->has_way_back =
         keeps_held ||

@@ -1,4 +1,5 @@
 /* Files a host's seats in the start plans as they are now: its mark, its proof and its timer. */
+#include "base/amount.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/rollout/gates/start_gate.h"
 #include "fsm/rollout/hosts/hosts.h"
@@ -60,11 +61,10 @@ static enum start_mark find_mark(const struct slots *slots, const struct seat *s
     if (start_host_is_silent(&seats->host))
         return is_on_trial ? START_MARK_LOST : START_MARK_NONE;
     if (node->state == NODE_PENDING)
-        return is_put_off(slots, seat)                 ? START_MARK_WAITS
-               : start_host_only_fails_requests(seats) ? START_MARK_FAILING
-                                                       : START_MARK_NONE;
-    if (start_host_is_doubtful(seats, seat) &&
-        (seat->plan->current > 0 || start_host_keeps_failing(seats, now_ms)))
+        return is_put_off(slots, seat)                      ? START_MARK_WAITS
+               : start_host_needs_repair(seats, seat->plan) ? START_MARK_FAILING
+                                                            : START_MARK_NONE;
+    if (start_host_stays_doubtful(seats, seat, now_ms))
         return START_MARK_DOUBTFUL;
     if (node->state == NODE_ACTIVATED && seat->plan->phase == PLAN_COMPLETED)
         return is_on_late_trial(slots, seat) ? START_MARK_REPAIRED : START_MARK_NONE;
@@ -104,16 +104,17 @@ static void follow_proof(const struct slots *slots, struct seat *seat)
                                               ? &seats->row->evidence
                                               : &(struct evidence){.healthy_ms = 0});
     if (runs && node->unproven && node->start.mark == START_MARK_REPAIRED &&
-        start_host_only_fails_requests(seats))
+        start_host_needs_repair(seats, plan))
         seat->changed |= plan_proof_set_timer(slots->apply, plan, node,
                                               plan_earlier(node->proven_ms, now_ms + LATE_LOOK_MS));
     if (node->stage != PLAN_STAGE_NONE && plan->phase == PLAN_COMPLETED)
         seat->changed |= plan_proof_set_timer(
             slots->apply, plan, node,
             find_mark(slots, seat) == START_MARK_REPAIRED && runs ? now_ms + LATE_LOOK_MS : 0);
-    if (node->stage != PLAN_STAGE_NONE && node->state == NODE_PENDING && !node->called &&
-        plan->start.is_cure && guard_find_hurry_ms(seats, plan) > now_ms) {
-        (void)plan_proof_set_timer(slots->apply, plan, node, guard_find_hurry_ms(seats, plan));
+    const uint64_t turn_ms = amount_max(plan->start.is_cure ? guard_find_hurry_ms(seats, plan) : 0,
+                                        start_find_embargo_ms(seats, plan));
+    if (node->stage != PLAN_STAGE_NONE && node->state == NODE_PENDING && !node->called && turn_ms > now_ms) {
+        (void)plan_proof_set_timer(slots->apply, plan, node, turn_ms);
         /* otherwise the timer wouldn't trigger a comparison of the host */
         node->answers = seat->changed = true;
     }

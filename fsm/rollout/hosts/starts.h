@@ -16,6 +16,8 @@ bool start_is_excused(const struct seat *seat);
 bool start_host_stays_sick(const struct seat *seat);
 bool start_take_seat(const struct slots *slots, struct seat *seat);
 void start_find_stage(const struct slots *slots, struct seat *seat);
+/** Does the host still have the unfinished revision that the plan replaces, although its worker didn't come up with it? */
+bool start_holds_replaced_failure(const struct seats *seats, const struct plan *plan);
 void start_note_way_back(const struct slots *slots, struct seat *seat);
 void start_retry_sick_host(const struct slots *slots, struct seat *seat);
 
@@ -27,6 +29,8 @@ void starts_recall(struct slots *slots);
  * offers are decided. */
 void starts_give_order(struct slots *slots);
 struct wanted_start start_find_wish(const struct slots *slots, const struct seat *seat);
+/** Until when a release judges its new version on the host alone; 0: none does. */
+uint64_t start_find_embargo_ms(const struct seats *seats, const struct plan *plan);
 bool start_host_is_free(const struct slots *slots, const struct seat *seat, bool is_urgent);
 const char *start_find_way_back(const struct seat *seat);
 
@@ -61,12 +65,14 @@ void start_judge_host(struct slots *slots, struct seat *seat);
 bool start_host_has_outlived_outage(const struct slots *slots, const struct seat *seat);
 /** Is the host down, or does it fail nearly all its requests? Then a restart costs nothing. */
 bool start_host_is_hopeless(const struct seats *seats);
-/** Does the host pass its probe, but fail nearly all requests? */
-bool start_host_only_fails_requests(const struct seats *seats);
-/** As start_host_only_fails_requests(), but only once the worker has had time to warm up. */
-bool start_host_keeps_failing(const struct seats *seats, uint64_t now_ms);
+/** Does the host pass its probe, but fail nearly all requests? Many are enough if the first host was failing too. */
+bool start_host_needs_repair(const struct seats *seats, const struct plan *plan);
+/** Notes how the first host and its peers do just before its turn. */
+void start_note_first_host(const struct slots *slots, const struct seat *seat);
 /** Do the host's failing requests keep it from being proven? */
 bool start_host_is_doubtful(const struct seats *seats, const struct seat *seat);
+/** The same, once a first host has had time to warm up. */
+bool start_host_stays_doubtful(const struct seats *seats, const struct seat *seat, uint64_t now_ms);
 bool start_host_is_as_well_as_before(const struct seats *seats, const struct seat *seat);
 /** Is it too early to say whether the host serves with the earlier revision? */
 bool start_host_is_settling(const struct seats *seats, const struct seat *seat, uint64_t now_ms);

@@ -45,7 +45,7 @@ enum start_mark {
     /* the host has failed, and it isn't known yet whether it serves with the earlier revision */
     START_MARK_RETURNING,
     START_MARK_LOST,     /* the host has gone silent before its proof */
-    START_MARK_FAILING,  /* the host waits for its turn, passes its probe, and fails nearly all requests */
+    START_MARK_FAILING,  /* the host waits for its turn, and start_host_needs_repair() */
     START_MARK_DOUBTFUL, /* the host has had its turn, and its failing requests keep it from being proven */
     /* the host was down before it got settings that work elsewhere, and still is. It is shown as skipped */
     START_MARK_EXCUSED,
@@ -71,6 +71,8 @@ struct plan_start {
     bool was_hopeless;     /* the first host was down, or failed nearly all requests, before its turn */
     bool is_repair;        /* both `is_cure` and `was_hopeless` hold */
     bool has_met_trouble;  /* the first host was failing requests before its turn */
+    bool was_outage;       /* and no peer did better */
+    uint64_t recovered_ms; /* since when a peer does better after such an outage; 0: none does */
     const char *suspicion; /* the monitor's verdict, until the first host has taken the blame */
     const char *failure;   /* why the most recent host failed */
     /* when the plan was last resumed; hosts that had failed or were lost by then are passed over */

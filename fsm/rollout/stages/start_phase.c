@@ -49,10 +49,10 @@ static const char *say_blocker(const struct plan *plan, enum plan_blocker blocke
     case BLOCKER_HOSTS_UNAVAILABLE:
         return "too few hosts can take it now, so it isn't proven. It continues when they can";
     case BLOCKER_UNDECIDED:
-        return plan->start.is_undo ? "its first host still fails nearly all requests, so the earlier "
+        return plan->start.is_undo ? "its first host still fails its requests, so the earlier "
                                      "settings may not work either. It continues when that host answers them"
                : plan->current == 0 && plan->start.marks[START_MARK_DOUBTFUL] > 0
-                   ? "its first host still fails nearly all requests, as it did before. It continues when "
+                   ? "its first host still fails its requests, as it did before. It continues when "
                      "that host "
                      "answers them; if that host has a fault of its own, resume it"
                    : blocker_rule(blocker)->text;

@@ -44,7 +44,7 @@ static bool may_be_unheard(const struct sim_host *host)
 /* By promise 2, such a host doesn't serve. */
 static bool has_failed_every_request(const struct sim_host *host)
 {
-    return worker_failing_for_ms(&host->programs[PROGRAM_WEB]) >= ANSWER_MS;
+    return fleet.spared_percent == 0 && worker_failing_for_ms(&host->programs[PROGRAM_WEB]) >= ANSWER_MS;
 }
 
 static void check_partners(const struct sim_host *mine)

@@ -218,6 +218,25 @@ static void errors_of_a_release_fail_no_change(void)
     expect_change_unharmed(1);
 }
 
+static void failing_canary_beside_a_change_returns(void)
+{
+    open_with_settings(3);
+    set_value((struct sim_value){0}, (uint32_t)world_draw(20, 90));
+    await_value(2, 1, 60);
+    pass_seconds(10);
+    day.prove_seconds = 300;
+    first_stopped = NULL;
+    (void)people_release((struct sim_version){0}, true);
+    AWAIT(first_stopped != NULL, MINUTE_MS, "rules", "no canary begins");
+    struct sim_program *canary = WEB(first_stopped - fleet.hosts);
+    await_serving(2, 1, 1);
+    worker_fail_requests(canary, true);
+    AWAIT(fleet_number(canary->link.version) == 1, 45 * SECOND_MS, "rules", "the canary doesn't return");
+    worker_fail_requests(canary, false);
+    expect_outcome(2, "rolled_back");
+    await_completed(2, 600);
+}
+
 static void canary_has_the_completed_settings(void)
 {
     open_with_settings(3);
@@ -414,17 +433,76 @@ static void late_host_that_fails_returns(void)
 
 /* --- an outage of all hosts --- */
 
+static void fail_requests_everywhere(bool fails)
+{
+    EACH_HOST (host)
+        worker_fail_requests(&host->programs[PROGRAM_WEB], fails);
+}
+
 static void outage_takes_no_change_back(void)
 {
     open_with_settings(3);
     set_value((struct sim_value){0}, 60);
     await_value(2, world_draw(1, 3), 200);
-    EACH_HOST (host)
-        worker_fail_requests(&host->programs[PROGRAM_WEB], true);
+    fail_requests_everywhere(true);
     pass_seconds(world_draw(25, 90));
-    EACH_HOST (host)
-        worker_fail_requests(&host->programs[PROGRAM_WEB], false);
+    fail_requests_everywhere(false);
     await_completed(2, 600);
+}
+
+/* During the outage, nothing shows that `bad` is worse than `good`. Only one host may have it, and only until the outage ends. */
+static void expect_bad_value_to_stay_on_one_host(uint32_t bad, uint32_t good, uint64_t outage_seconds)
+{
+    pass_seconds(outage_seconds);
+    fail_requests_everywhere(false);
+    await_value(good, fleet.count, 120);
+    pass_seconds(120);
+    REQUIRE(count_tried_value(bad) == 1 && count_on_value(good) == fleet.count, "rules",
+            "the bad value has reached %u hosts, and %u have the good one", count_tried_value(bad),
+            count_on_value(good));
+}
+
+static void undo_to_revoked_password_in_an_outage(void)
+{
+    open_with_settings(3);
+    complete_value();
+    day.values[1].fails_from_ms = world.now_ms;
+    tried[1] = 0;
+    fail_requests_everywhere(true);
+    pass_seconds(world_draw(45, 90));
+    undo_value();
+    expect_bad_value_to_stay_on_one_host(1, 2, world_draw(60, 150));
+}
+
+static void undo_to_revoked_password_in_a_partial_outage(void)
+{
+    fleet.spared_percent = 40;
+    undo_to_revoked_password_in_an_outage();
+}
+
+static void typo_in_a_partial_outage(void)
+{
+    fleet.spared_percent = 40;
+    open_with_settings(3);
+    fail_requests_everywhere(true);
+    pass_seconds(world_draw(45, 90));
+    set_value((struct sim_value){.fails_from_ms = 1}, 60);
+    expect_bad_value_to_stay_on_one_host(2, 1, world_draw(100, 400));
+}
+
+static void password_repairs_a_partial_outage(void)
+{
+    fleet.spared_percent = 40;
+    open_with_settings(3);
+    day.values[1].fails_from_ms = world.now_ms;
+    EACH_HOST (host) {
+        host->programs[PROGRAM_WEB].keeper.has_errors = true;
+        program_wake(&host->programs[PROGRAM_WEB]);
+    }
+    pass_seconds(world_draw(45, 90));
+    set_value((struct sim_value){0}, 300);
+    await_value(2, 3, 100);
+    await_completed(2, 700);
 }
 
 void play_settings_rules(void)
@@ -455,6 +533,11 @@ void play_settings_rules(void)
         outage_takes_no_change_back,
         canary_has_the_completed_settings,
         password_is_revoked_during_the_proof,
+        failing_canary_beside_a_change_returns,
+        undo_to_revoked_password_in_an_outage,
+        undo_to_revoked_password_in_a_partial_outage,
+        typo_in_a_partial_outage,
+        password_repairs_a_partial_outage,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

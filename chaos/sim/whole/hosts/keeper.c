@@ -308,7 +308,8 @@ struct worker_sample worker_sample(const struct sim_program *self)
     const bool counts = keeper->status.worker != 0 && !self->host->gets_no_requests &&
                         self->core.journal.is_second == self->has_users_on_second;
     const uint64_t requests = counts ? (world.now_ms - keeper->counted_ms) / request_ms : 0;
-    const uint64_t failed = counts ? sum_failed_ms(self) / request_ms : 0;
+    const uint64_t failed =
+        counts ? sum_failed_ms(self) * (100 - fleet.spared_percent) / 100 / request_ms : 0;
     const bool is_sick = has_flaw(self, keeper, FLAW_ERRORS) || self->keeper.is_poisoned;
     struct worker_sample sample = {
         .counts = program_has_worker(self),

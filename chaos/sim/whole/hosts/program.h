@@ -161,7 +161,7 @@ bool worker_passes(const struct sim_program *self, const struct sim_keeper *keep
 /** The one that has the users. */
 bool worker_serves(const struct sim_program *self);
 struct keeper_status worker_status(const struct sim_keeper *keeper);
-/** For how long this process has now failed every request; 0: it answers some. */
+/** For how long this process has now failed its requests; 0: it doesn't. */
 uint64_t worker_failing_for_ms(const struct sim_program *self);
 struct worker_sample worker_sample(const struct sim_program *self);
 

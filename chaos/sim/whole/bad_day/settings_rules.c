@@ -221,7 +221,7 @@ static void errors_of_a_release_fail_no_change(void)
 static void failing_canary_beside_a_change_returns(void)
 {
     open_with_settings(3);
-    set_value((struct sim_value){0}, (uint32_t)world_draw(20, 90));
+    set_value((struct sim_value){0}, world_draw(20, 90));
     await_value(2, 1, 60);
     pass_seconds(10);
     day.prove_seconds = 300;

@@ -352,6 +352,9 @@ const char *restart_spell_resume(struct reader reader, const struct restart *res
 /** The same, past a failed host that doesn't serve. */
 const char *restart_spell_risky_resume(struct reader reader, const struct restart *restart,
                                        struct arena *arena);
+/** The same for a change whose first host has proven nothing. */
+const char *restart_spell_blind_resume(struct reader reader, const struct restart *restart,
+                                       struct arena *arena);
 #define SETTINGS_UNDO_PURPOSE "if the earlier settings still work, take the change back"
 /** Has no command if the suspect has brought no new settings, or if that would take back another change. */
 struct settings_undo settings_find_undo(struct view *view, const struct suspicion *suspicion,

@@ -116,6 +116,14 @@ const char *restart_spell_risky_resume(struct reader reader, const struct restar
                         spell_verb(reader, restart, true, arena));
 }
 
+const char *restart_spell_blind_resume(struct reader reader, const struct restart *restart,
+                                       struct arena *arena)
+{
+    return arena_printf(arena,
+                        "only if you know that these settings work, give them to all hosts untested: %s",
+                        spell_verb(reader, restart, true, arena));
+}
+
 /* Resuming overrides no one_per, and isn't needed once the partner is back. */
 const char *restart_spell_resume(struct reader reader, const struct restart *restart, struct arena *arena)
 {

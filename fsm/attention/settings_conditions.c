@@ -44,6 +44,14 @@ static bool is_first_for_empty_scope(const struct restart *restart)
     return restart->phase == RESTART_COMPLETED && restart->restarted == 0;
 }
 
+/* The newest revision was an undo, and was itself rolled back or given up. So the earlier settings are known not to work. */
+static bool has_undo_failed(struct reader reader, const struct settings_scope *scope, struct arena *arena)
+{
+    const struct settings_history history = settings_read_history(reader, scope, arena);
+    return history.count > 0 && history.notes[0].undoes != 0 &&
+           (history.notes[0].outcome == REVISION_ROLLED_BACK || history.notes[0].outcome == REVISION_UNDONE);
+}
+
 struct settings_undo settings_find_undo(struct view *view, const struct suspicion *suspicion,
                                         struct arena *arena)
 {
@@ -57,8 +65,9 @@ struct settings_undo settings_find_undo(struct view *view, const struct suspicio
     const struct settings_scope scope = settings_read_scope(view_reader(view), request->artifact,
                                                             request->labels, request->label_count, arena);
     const char *undone = scope.pending != NULL || scope.is_unsettled ? scope.pending : scope.completed;
-    return text_same(undone, request->revision) ? settings_find_newest_undo(view_reader(view), &scope, arena)
-                                                : (struct settings_undo){0};
+    return text_same(undone, request->revision) && !has_undo_failed(view_reader(view), &scope, arena)
+               ? settings_find_newest_undo(view_reader(view), &scope, arena)
+               : (struct settings_undo){0};
 }
 
 static struct finding begin_finding(struct reader reader, const struct settings_scope *scope,
@@ -87,6 +96,7 @@ struct tryout {
     uint32_t sick_without, healthy_without, sick_waiting, harmed;
     const char *down_host; /* that has failed, and doesn't serve on its way back either; NULL: none */
     bool awaits_first_host, has_failed_everywhere;
+    bool is_doubtful; /* the first host fails its requests, and so did all before */
 };
 
 static bool judge_host(void *context, const struct plan_node *node)
@@ -125,6 +135,7 @@ static struct tryout judge_hosts(const struct scope_walk *walk, const struct res
         release_hosts(walk->view, &plan, states[i], judge_host, &self);
     }
     self.awaits_first_host = start_plan_awaits_first_host(&plan);
+    self.is_doubtful = plan.current == 0 && plan.start.marks[START_MARK_DOUBTFUL] > 0;
     self.has_failed_everywhere = start_plan_has_failed_everywhere(&plan);
     return self;
 }
@@ -170,7 +181,7 @@ static void advise_on_stop(const struct scope_walk *walk, const struct settings_
     if (hosts.down_host != NULL)
         finding->remedies[finding->remedy_count++] =
             arena_printf(arena, "see why it doesn't serve: autonomy fleet describe %s", hosts.down_host);
-    const bool is_failed_undo = restart->request.is_undo && restart->failed.count > 0;
+    const bool is_failed_undo = restart->request.is_undo && (restart->failed.count > 0 || hosts.is_doubtful);
     if (is_failed_undo && scope->pending != NULL)
         finding->remedies[finding->remedy_count++] = arena_printf(
             arena,
@@ -185,7 +196,9 @@ static void advise_on_stop(const struct scope_walk *walk, const struct settings_
         offer_undo(reader, scope, arena, finding);
     if (!hosts.has_failed_everywhere && !hosts.awaits_first_host)
         finding->remedies[finding->remedy_count++] =
-            hosts.down_host != NULL && !is_repair && restart->stop != STOP_PARTNER
+            hosts.is_doubtful && restart->stop == STOP_UNPROVEN
+                ? restart_spell_blind_resume(reader, restart, arena)
+            : hosts.down_host != NULL && !is_repair && restart->stop != STOP_PARTNER
                 ? restart_spell_risky_resume(reader, restart, arena)
                 : restart_spell_resume(reader, restart, arena);
 }

@@ -476,6 +476,13 @@ static void record_change(void *context, const struct restart *begun)
     answer_with(self, begun);
 }
 
+/* A plan that lacks proof continues automatically. Beginning again would give one more host the unproven settings. */
+static bool is_worth_following(const struct restart *running, bool is_undo)
+{
+    return running->phase == RESTART_RUNNING || running->stop == STOP_UNPROVEN ||
+           (!is_undo && running->stop == STOP_BY_PERSON);
+}
+
 /* A job that is repeated, or a second responder, follows the plan that does it already. It overrides no person's stop.
  * @return whether there is one */
 static bool follow_running(struct change *self, bool is_undo, const char *deed)
@@ -484,9 +491,7 @@ static bool follow_running(struct change *self, bool is_undo, const char *deed)
     struct restart running;
     if (apply->level < LEVEL_8 ||
         !settings_find_restart(apply_reader(apply), &self->scope, apply->arena, &running) ||
-        !running.is_open ||
-        (running.phase != RESTART_RUNNING && (is_undo || running.stop != STOP_BY_PERSON)) ||
-        running.request.is_undo != is_undo ||
+        !running.is_open || !is_worth_following(&running, is_undo) || running.request.is_undo != is_undo ||
         (!is_undo && self->restart.despite_window > running.request.despite_window))
         return false;
     self->number = self->history.notes[0].number;

@@ -69,7 +69,7 @@ static bool is_untested_machine(const struct seats *seats, const struct seat *se
 static bool may_have_failed_for_settings(const struct seats *seats, const struct seat *seat)
 {
     const struct host_start *start = &seats->row->start;
-    const struct plan *change = seats_find_unproven_settings(seats);
+    const struct plan *change = starts_find_odd_settings(seats);
     if (seat->node.state == NODE_FAILED && change != NULL && change != seat->plan && change->start.is_undo &&
         !revisions_are_same(change->start.revision, seats->row->told.revision))
         return true;

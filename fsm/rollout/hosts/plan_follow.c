@@ -347,11 +347,12 @@ static bool has_left_settings_since_offer(const struct seats *seats)
         if (seat->plan->start.is_undo && seat->plan->start.is_new &&
             seat->plan->start.phase == RESTART_RUNNING && seat->plan->current == 0)
             return false;
-    return start->is_urgent && start->revision != NULL && start->has_ended &&
-           start->outcome == HOST_RESTARTED && start->given_ms > row->offered_ms;
+    return (start->is_urgent || start_host_is_hopeless(seats)) && start->revision != NULL &&
+           start->has_ended && start->outcome == HOST_RESTARTED && start->given_ms > row->offered_ms;
 }
 
-/* A host that had to return from its destination tries once more when another has arrived there, or its settings were taken back. */
+/* A host that had to return from its destination tries once more when another has arrived there, or its settings were taken back.
+ * Any other settings are enough if it has nothing to lose. */
 static bool may_try_again(const struct party *self, const struct seat *home)
 {
     const struct host_artifact *row = self->seats.row;

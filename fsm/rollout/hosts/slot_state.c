@@ -5,6 +5,7 @@
 #include "fsm/fleet/lease.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
+#include "fsm/rollout/hosts/starts.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/slot_store.h"
@@ -111,18 +112,27 @@ static bool is_overdue(const struct slots *self, uint64_t patience_ms)
     return evidence_is_overdue(&self->seats->host, self->seats->row, self->apply->time_ms, patience_ms);
 }
 
-/* A release asks a host before it gives it a turn. An ordinary plan doesn't, so it goes by the host's silence. */
-static bool is_silent_in_ordinary_plan(const struct seats *seats)
+/* A release asks a host before it gives it a turn, but only until it has completed. An ordinary plan never does. */
+static bool gives_turn_unasked(const struct seat *seat)
+{
+    const struct plan *plan = seat->plan;
+    const bool is_late =
+        seat->there && (seat->node.state == NODE_PENDING || seat->node.state == NODE_OFFERED);
+    return plan->phase == PLAN_COMPLETED ? plan->level >= LEVEL_8 && plan_is_guarded(plan) && is_late
+                                         : plan->budget.has_default && !plan_phase_terminal(plan->phase);
+}
+
+static bool is_silent_unasked(const struct seats *seats)
 {
     for (size_t i = 0; seats->host.is_overdue && i < seats->count; i++)
-        if (seats->all[i].plan->budget.has_default && !plan_phase_terminal(seats->all[i].plan->phase))
+        if (gives_turn_unasked(&seats->all[i]))
             return true;
     return false;
 }
 
 bool slots_is_away(const struct slots *self)
 {
-    return is_overdue(self, BUDGET_ANSWER_MS) || is_silent_in_ordinary_plan(self->seats);
+    return is_overdue(self, BUDGET_ANSWER_MS) || is_silent_unasked(self->seats);
 }
 
 void slots_ask_host(const struct slots *self)
@@ -163,7 +173,7 @@ static bool is_unreachable(const struct slots *self)
 {
     const struct seat *seat = self->holder;
     return is_overdue(self, find_patience_ms(self)) ||
-           (is_silent_in_ordinary_plan(self->seats) && !has_begun_turn(self, seat->node.budget.slot)) ||
+           (is_silent_unasked(self->seats) && !has_begun_turn(self, seat->node.budget.slot)) ||
            (!self->seats->host.answers && read_order(self).is_open &&
             self->apply->time_ms >= seat->node.updated_ms + plan_wave_ms(seat->plan));
 }
@@ -320,7 +330,7 @@ static void follow_canary(const struct slots *self, enum slot from, enum slot to
         note_first_arrival(self, plan);
     } else if ((from == SLOT_SWITCHING || is_canary) && (end != HOST_UNDECIDED || to == SLOT_LOST)) {
         const bool was_down = has_stayed_as_it_was(self, to) ||
-                              (budget->failed == NULL && seats_find_unproven_settings(self->seats) != NULL);
+                              (budget->failed == NULL && starts_find_odd_settings(self->seats) != NULL);
         if (was_down)
             budget->sick_tries = budget->failed == NULL ? 1 : budget->sick_tries + 1;
         budget->can_rescue |= budget->may_rescue && lease_is_known_to(&self->seats->host);

@@ -11,6 +11,7 @@
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/turns/standing.h"
+#include "fsm/rollout/wanted/rescue.h"
 
 #define WARM_MS      15000u /* how long a new worker may still fail its requests */
 #define NEVER_SERVED "its worker hasn't served with those settings"
@@ -250,7 +251,7 @@ static void take_end(struct slots *slots, struct seat *seat)
 /* --- the evidence after a turn --- */
 
 /* An undo has no monitor, like a rollback. If all other hosts fail their requests as badly, the undo isn't
- * the cause. */
+ * the cause, unless they did so while this host still answered its own. */
 static bool has_got_worse(const struct slots *slots, const struct seat *seat)
 {
     const struct seats *seats = slots->seats;
@@ -258,7 +259,18 @@ static bool has_got_worse(const struct slots *slots, const struct seat *seat)
         standing_failing(&seats->host, seats->row) <= seat->node.start.failing)
         return false;
     const struct peer_rates rates = find_peer_rates(slots, seat, standing_failing(&seats->host, seats->row));
-    return rates.any_does_better || !rates.any_is_up;
+    return rates.any_does_better || !rates.any_is_up ||
+           (seat->plan->start.has_met_trouble && seat->plan->current == 0 &&
+            seat->node.start.failing == FAILS_FEW);
+}
+
+/* No peer can show that the outage has ended, so the host has to try both revisions. It has nothing to lose. */
+static bool has_waited_alone(const struct slots *slots, const struct seat *seat)
+{
+    const uint64_t now_ms = slots->apply->time_ms;
+    return seat->plan->node_count == 1 && seat->node.start.has_way_back &&
+           start_host_is_doubtful(slots->seats, seat) && only_fails_requests(slots->seats) &&
+           now_ms >= slots->seats->row->evidence.healthy_ms + RESCUE_PATIENCE_MS;
 }
 
 static void note_recovery(const struct slots *slots, const struct seat *seat)
@@ -348,6 +360,8 @@ static const char *find_harm(struct slots *slots, struct seat *seat)
         return FAILS_MORE;
     if (lags_behind_peers(slots, seat))
         return "it keeps failing its requests, while other hosts answer theirs";
+    if (plan->start.is_new && has_waited_alone(slots, seat))
+        return "it keeps failing its requests";
     return guard_find_harm(slots->apply, slots->seats, seat);
 }
 

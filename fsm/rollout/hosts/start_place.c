@@ -135,7 +135,16 @@ static void follow_proof(const struct slots *slots, struct seat *seat)
     seat->changed |= plan_proof_set_timer(slots->apply, plan, node, later_ms != 0 ? now_ms + later_ms : 0);
 }
 
-/* If the first host has got another version since, that may be what has cured it. */
+static bool was_rollback_stuck(const struct seats *seats, const struct plan *change)
+{
+    for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
+        if ((seat->plan->revert.state == REVERT_RUNNING || plan_sum(seat->plan, NODE_REVERT_FAILED) > 0) &&
+            seat->plan->ended_ms < change->created_ms)
+            return change->start.was_hopeless && seats->row->action == HOST_REVERT;
+    return false;
+}
+
+/* If the first host has got another version since, that may be what has cured it, unless the hosts couldn't get there before. */
 static void follow_cure(const struct slots *slots, const struct seat *seat)
 {
     const struct host_artifact *row = slots->seats->row;
@@ -143,7 +152,7 @@ static void follow_cure(const struct slots *slots, const struct seat *seat)
     if (!text_same(plan->guard.canary, seat->node.node_id) || !plan_is_under_way(plan))
         return;
     const bool is_cure = seat->node.exposed && evidence_has_good_rate(row, slots->apply->time_ms) &&
-                         row->offered_ms <= row->start.given_ms;
+                         (row->offered_ms <= row->start.given_ms || was_rollback_stuck(slots->seats, plan));
     if (is_cure && !plan->start.is_cure) { /* a round finds the hosts that may hurry */
         plan->retried_ms = plan->retried_ms == 0 ? plan_moment(slots->apply) : plan->retried_ms;
         plan->revision++;

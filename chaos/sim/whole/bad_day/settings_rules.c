@@ -278,6 +278,30 @@ static void settings_are_undone_first(void)
     undo_both(false);
 }
 
+static void note_second_try_of_a_bad_pair(void)
+{
+    static uint64_t hosts;
+    note_values();
+    for (uint32_t i = 0; i < fleet.count; i++)
+        hosts |= (uint64_t)(text_same(WEB(i)->keeper.version, "1.1") && worker_value(WEB(i)) == 2) << i;
+    REQUIRE(__builtin_popcountll(hosts) <= 1, "rules",
+            "a second host starts 1.1 with the value that it can't use");
+}
+
+static void both_undos_cost_one_serving_host(void)
+{
+    begin_beside_code(true);
+    complete_value();
+    day.versions[1].needs_value = 1;
+    day.versions[1].start_ms = 20 * SECOND_MS;
+    world.after_alarm = note_second_try_of_a_bad_pair;
+    roll_back("");
+    pass_seconds(2);
+    undo_value();
+    await_serving(1, 3, 10);
+    await_completed(1, 300);
+}
+
 /* --- a password that has changed at the database --- */
 
 static void expect_no_advice_to_undo(void)
@@ -353,6 +377,45 @@ static void password_is_revoked_during_the_proof(void)
         program_wake(WEB(i));
     }
     await_value(2, 4, 75);
+}
+
+/* Workers that run keep their connections, but none starts with the old password. */
+static void password_frees_a_stalled_rollback(void)
+{
+    begin_beside_code(true);
+    pass_seconds(70);
+    day.values[1].is_outdated = true;
+    EACH_HOST (host)
+        worker_fail_requests(&host->programs[PROGRAM_WEB], true);
+    pass_seconds(30);
+    roll_back("");
+    pass_seconds(45);
+    set_value((struct sim_value){0}, 300);
+    for (uint32_t second = 0; count_serving(1) < fleet.count; second++, pass_seconds(1)) {
+        REQUIRE(second < 150, "rules", "only %u hosts have gone back", count_serving(1));
+        for (uint32_t i = 0; i < fleet.count; i++)
+            if (text_same(WEB(i)->keeper.version, "1.1") && fleet.hosts[i].failing_ms != 0)
+                worker_fail_requests(WEB(i), false);
+    }
+    await_completed(2, 900);
+}
+
+static void release_waits_for_the_new_password(void)
+{
+    open_with_settings(3);
+    day.values[1].is_outdated = true;
+    day.prove_seconds = 60;
+    (void)people_release((struct sim_version){0}, true);
+    pass_seconds(30);
+    set_value((struct sim_value){0}, 60);
+    for (uint32_t second = 0; count_serving(2) < 2; second++, pass_seconds(1)) {
+        REQUIRE(second < 900, "rules", "the release doesn't continue");
+        for (uint32_t i = 0; i < fleet.count; i++)
+            REQUIRE(worker_serves(WEB(i)) || worker_value(WEB(i)) == 2 ||
+                        fleet_number(WEB(i)->link.version) == 1,
+                    "rules", "%s gets the version with the revoked password", fleet.hosts[i].name);
+    }
+    await_completed(2, 600);
 }
 
 /* --- harm that shows late, or elsewhere --- */
@@ -462,15 +525,48 @@ static void expect_bad_value_to_stay_on_one_host(uint32_t bad, uint32_t good, ui
             count_on_value(good));
 }
 
-static void undo_to_revoked_password_in_an_outage(void)
+static void revoke_first_password(uint32_t hosts)
 {
-    open_with_settings(3);
+    open_with_settings(hosts);
     complete_value();
     day.values[1].fails_from_ms = world.now_ms;
     tried[1] = 0;
+}
+
+static void undo_to_revoked_password_on_a_lone_host(void)
+{
+    revoke_first_password(1);
     fail_requests_everywhere(true);
     pass_seconds(world_draw(45, 90));
     undo_value();
+    pass_seconds(world_draw(30, 150));
+    fail_requests_everywhere(false);
+    await_completed(2, 400);
+    await_value(2, 1, 60);
+}
+
+static void undo_leaves_the_last_host_that_answers(void)
+{
+    revoke_first_password(3);
+    worker_fail_requests(WEB(0), true);
+    worker_fail_requests(WEB(1), true);
+    pass_seconds(world_draw(45, 90));
+    undo_value();
+    for (uint32_t second = 0, broken = 0; second < 400; second++, pass_seconds(1)) {
+        broken += worker_value(WEB(2)) == 1;
+        REQUIRE(broken < 45, "rules", "the last host that answered stays on the revoked password");
+    }
+}
+
+static void undo_to_revoked_password_in_an_outage(void)
+{
+    revoke_first_password(3);
+    fail_requests_everywhere(true);
+    pass_seconds(world_draw(45, 90));
+    undo_value();
+    pass_seconds(45);
+    REQUIRE(way_out_advises("give the undo up"), "rules", "`status` doesn't say how to give the undo up");
+    undo_value(); /* as a job that is repeated */
     expect_bad_value_to_stay_on_one_host(1, 2, world_draw(60, 150));
 }
 
@@ -538,6 +634,11 @@ void play_settings_rules(void)
         undo_to_revoked_password_in_a_partial_outage,
         typo_in_a_partial_outage,
         password_repairs_a_partial_outage,
+        undo_to_revoked_password_on_a_lone_host,
+        undo_leaves_the_last_host_that_answers,
+        both_undos_cost_one_serving_host,
+        password_frees_a_stalled_rollback,
+        release_waits_for_the_new_password,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

@@ -6,8 +6,11 @@
 #include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/commands/start_plans.h"
 #include "fsm/rollout/hosts/hosts.h"
+#include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/stages/stages.h"
+#include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/turns/standing.h"
 
 #define TICK_RESTARTS_MAX 4u
 
@@ -75,6 +78,24 @@ static void keep_ended(struct apply *apply, const struct restart *shown, struct 
     plan->updated_ms = shown->updated_ms;
 }
 
+/* The hosts that a stopped restart has left down keep counting against the budget, until they serve. */
+static void keep_slots(struct apply *apply, const struct restart *shown, struct plan *plan)
+{
+    for (size_t i = 0; shown->phase == RESTART_STOPPED && i < shown->failed.named_count; i++) {
+        struct host host;
+        struct plan_node node;
+        if (!host_read(apply_reader(apply), shown->failed.named[i].host_id, apply->arena, &host))
+            continue;
+        const struct host_artifact *row = host_artifact(&host, plan->artifact.name);
+        const struct candidate who = candidate_host(plan, &host);
+        if (standing_of(&host, row) != STANDING_DOWN || row->evidence.down_ms < shown->started_ms ||
+            row->offered_ms > shown->updated_ms || !plan_node_meet(apply, plan, &who, &node))
+            continue;
+        slot_set(apply, plan, &node, SLOT_DOWN);
+        plan_node_save(apply, plan, &node);
+    }
+}
+
 static void convert_restart(struct apply *apply, const char *name)
 {
     const struct store_key due = older_due_key(name);
@@ -95,6 +116,7 @@ static void convert_restart(struct apply *apply, const char *name)
                          shown.why_stopped != NULL ? shown.why_stopped : "the cluster was restored");
     else
         keep_ended(apply, &shown, &plan);
+    keep_slots(apply, &shown, &plan);
     restart_note_newest(apply, &shown);
     plan_save(apply, &plan);
 }

@@ -64,9 +64,10 @@ static const char *find_harmed(const struct host *host, const struct host_artifa
 static bool is_changing_for_plan(const struct host_artifact *row)
 {
     const enum artifact_activity activity = host_last_status(row).activity;
-    return host_row_has_offer(row) ? host_activity_is_switch(activity)
-                                   : activity == ACTIVITY_RESTARTING && row->restart_id != NULL &&
-                                         row->start.revision != NULL && !row->start.is_urgent;
+    return host_row_has_offer(row)
+               ? host_activity_is_switch(activity)
+               : activity == ACTIVITY_RESTARTING && row->told.lease != 0 && row->restart_id != NULL &&
+                     row->start.revision != NULL && !row->start.is_urgent;
 }
 
 bool lease_take_report(const struct host *host, struct host_artifact *row, uint64_t request, uint64_t now_ms)

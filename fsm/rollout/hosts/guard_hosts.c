@@ -44,11 +44,6 @@ static bool comes_and_goes(const struct apply *apply, const struct host *host)
     return host->returned_ms != 0 && apply->time_ms < host->returned_ms + DAY_MS;
 }
 
-static bool awaits_settings(const struct seats *seats, const struct seat *seat)
-{
-    return !plan_orders_starts(seat->plan) && starts_await_repair(seats);
-}
-
 bool guard_host_is_available(const struct apply *apply, const struct seats *seats, const struct seat *seat)
 {
     const struct evidence *evidence = evidence_of(seats);
@@ -56,8 +51,7 @@ bool guard_host_is_available(const struct apply *apply, const struct seats *seat
     if (guard->spec.skip_promote && guard->canary != NULL &&
         !version_same(guard->canary, seats->host.host_id))
         return false; /* a rehearsal doesn't replace a canary that it has lost */
-    if ((seat->plan->current == 0 && !guard_allows_canary(seat->plan, &seats->host)) ||
-        awaits_settings(seats, seat))
+    if (seat->plan->current == 0 && !guard_allows_canary(seat->plan, &seats->host))
         return false;
     return seats->host.silent_ms == 0 && !seats->host.is_overdue && seats->host.twin_ms == 0 &&
            !maintenance_awaits_start(&seats->host, seats->row) &&
@@ -343,13 +337,10 @@ bool guard_call_host(struct slots *slots, struct seat *seat)
     struct plan *plan = seat->plan;
     struct plan_node *node = &seat->node;
     if (!guard_host_is_available(apply, seats, seat) || plan->guard.harm != NULL) {
-        const bool looks_again = awaits_settings(seats, seat); /* no round follows if their change stops */
-        if (node->called || node->state != NODE_PENDING || looks_again)
+        if (node->called || node->state != NODE_PENDING)
             set_called(apply, seat, false);
         seat->changed |= plan_proof_set_timer(apply, plan, node,
-                                              looks_again                          ? apply->time_ms + CALL_MS
-                                              : node->deferred_ms > apply->time_ms ? node->deferred_ms
-                                                                                   : 0);
+                                              node->deferred_ms > apply->time_ms ? node->deferred_ms : 0);
         return false;
     }
     if (node->called && evidence->asked == 0) {

@@ -136,12 +136,21 @@ bool guard_excuse_failure(const struct apply *apply, const struct seats *seats, 
                             : !proves_settings_bad(seats, seat, apply->time_ms));
 }
 
+/* The canary was serving, and new settings have had to repair it. The next one would start with the old ones, so a person retries. */
+static bool was_repaired_since(const struct seats *seats, const struct seat *seat)
+{
+    const struct host_start *start = &seats->row->start;
+    return seat->plan->current == 0 && !plan_orders_starts(seat->plan) && !seat->node.budget.was_down &&
+           seat->node.state == NODE_FAILED && start->revision != NULL && !start->is_urgent &&
+           start->given_ms > seat->node.failed_ms;
+}
+
 static bool has_stayed_sick(const struct seats *seats, const struct seat *seat)
 {
     const struct plan *plan = seat->plan;
     const bool has_tried = seat->node.state == NODE_FAILED ? seat->node.failed_ms > plan->retried_ms
                                                            : seat_has_arrived(seats, seat);
-    return has_tried && was_sick_before(seats, seat) &&
+    return has_tried && was_sick_before(seats, seat) && !was_repaired_since(seats, seat) &&
            (plan->current > 0 || (plan_kind(plan)->hurries_repairs && seat->node.stage > 0) ||
             guard_may_replace_canary(seats, seat));
 }

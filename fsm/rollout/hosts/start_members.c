@@ -113,18 +113,6 @@ const struct plan *starts_find_odd_settings(const struct seats *seats)
     return are_common ? NULL : change;
 }
 
-bool starts_await_repair(const struct seats *seats)
-{
-    for (const struct seat *seat = seats->all + seats->count; seat < seats->all + seats->total; seat++) {
-        const struct plan_start *start = &seat->plan->start;
-        if (seat->there && seat->node.state == NODE_PENDING && seat->node.stage != PLAN_STAGE_NONE &&
-            start->is_new && start->was_hopeless && start->phase == RESTART_RUNNING &&
-            plan_is_under_way(seat->plan))
-            return !start_host_is_hopeless(seats);
-    }
-    return false;
-}
-
 bool start_holds_replaced_failure(const struct seats *seats, const struct plan *plan)
 {
     const struct host_artifact *row = seats->row;

@@ -20,8 +20,6 @@ void start_find_stage(const struct slots *slots, struct seat *seat);
 bool start_holds_replaced_failure(const struct seats *seats, const struct plan *plan);
 /** The change of settings because of which the next host would try a version with other settings than this one; NULL: there is none. */
 const struct plan *starts_find_odd_settings(const struct seats *seats);
-/** Does the host still serve with settings that a running change has had to repair elsewhere? Its next worker may not start. */
-bool starts_await_repair(const struct seats *seats);
 void start_note_way_back(const struct slots *slots, struct seat *seat);
 void start_retry_sick_host(const struct slots *slots, struct seat *seat);
 

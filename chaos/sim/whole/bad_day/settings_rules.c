@@ -408,14 +408,12 @@ static void release_waits_for_the_new_password(void)
     (void)people_release((struct sim_version){0}, true);
     pass_seconds(30);
     set_value((struct sim_value){0}, 60);
-    for (uint32_t second = 0; count_serving(2) < 2; second++, pass_seconds(1)) {
-        REQUIRE(second < 900, "rules", "the release doesn't continue");
-        for (uint32_t i = 0; i < fleet.count; i++)
-            REQUIRE(worker_serves(WEB(i)) || worker_value(WEB(i)) == 2 ||
-                        fleet_number(WEB(i)->link.version) == 1,
-                    "rules", "%s gets the version with the revoked password", fleet.hosts[i].name);
-    }
+    starts[2] = 0;
     await_completed(2, 600);
+    REQUIRE(starts[2] == 0, "rules", "another host has got the version with the revoked password");
+    REQUIRE(way_out_advises("rollout retry h2 --reason"), "rules", "`status` doesn't advise a retry");
+    way_out_follow_status();
+    await_serving(2, 3, 10);
 }
 
 /* --- harm that shows late, or elsewhere --- */

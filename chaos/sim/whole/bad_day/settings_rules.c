@@ -412,7 +412,7 @@ static void release_waits_for_the_new_password(void)
     await_completed(2, 600);
     REQUIRE(starts[2] == 0, "rules", "another host has got the version with the revoked password");
     REQUIRE(way_out_advises("rollout retry h2 --reason"), "rules", "`status` doesn't advise a retry");
-    way_out_follow_status();
+    (void)people_send("/v1/rollouts/h2/recover", "{'reason': 'r', 'strategy': 'retry'}");
     await_serving(2, 3, 10);
 }
 

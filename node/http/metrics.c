@@ -4,8 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/invariant.h"
-#include "base/log_queue.h"
 #include "fsm/attention/census.h"
 #include "fsm/fleet/agents.h"
 #include "fsm/fleet/host.h"
@@ -125,19 +123,6 @@ static void write_build(struct metric_writer *writer, const struct metrics *metr
     bytes_append_text(writer->out, ",");
     append_label(writer->out, "commit", service_commit());
     bytes_printf(writer->out, ",level=\"%u\",schema=\"%u\"} 1\n", (unsigned)FSM_LEVEL, (unsigned)FSM_SCHEMA);
-}
-
-static void write_dropped_lines(struct metric_writer *writer, const struct metrics *metrics)
-{
-    (void)metrics;
-    bytes_printf(writer->out, "%s %llu\n", writer->metric->name,
-                 (unsigned long long)log_queue_dropped_total());
-}
-
-static void write_breaches(struct metric_writer *writer, const struct metrics *metrics)
-{
-    (void)metrics;
-    sample(writer, "", "", invariants_count_breaches(), 1);
 }
 
 static void write_requests(struct metric_writer *writer, const struct metrics *metrics)
@@ -488,11 +473,11 @@ static const struct metric table[] = {
             "Long polls, event streams, hosts' second streams and queued lists that were ended to make room.",
             FIELD(READ_U64, http.streams_yielded)),
     COUNTER("stderr_lines_dropped_total", "", "", "Log lines dropped while the output was blocked.",
-            BY(write_dropped_lines)),
+            FIELD(READ_U64, dropped_lines)),
     COUNTER("broken_invariants_total", "", "",
             "Writes of a plan or a host that broke an invariant. That is a bug: report the line in the "
             "node's log.",
-            BY(write_breaches)),
+            FIELD(READ_U64, broken_invariants)),
 
     COUNTER("changes_total", "", "outcome", "Changes sent or forwarded to this node, by outcome.",
             BY(write_changes)),

@@ -69,6 +69,7 @@ struct metrics {
     struct metrics_http http;
     struct process_usage usage;
     struct files_usage archives;
+    uint64_t dropped_lines, broken_invariants;
     struct {
         bool known; /* the state could be read */
         uint64_t of_hosts, of_others;

@@ -2,6 +2,8 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/invariant.h"
+#include "base/log_queue.h"
 #include "fsm/access/credential.h"
 #include "node/api/routes.h"
 #include "node/http/count.h"
@@ -31,6 +33,8 @@ static void metrics_show(struct request *request)
     server_count(request->server, &metrics->http);
     usage_read(metrics->node.data_dir, &metrics->usage);
     metrics->archives = files_get_usage(server_files(request->server));
+    metrics->dropped_lines = log_queue_dropped_total();
+    metrics->broken_invariants = invariants_count_breaches();
     count_tokens(request->service, metrics);
     SCOPED_BYTES(census, 0);
     bulletin_read(request->service, &census); /* also on a follower, so that it counts as soon as it leads */

@@ -55,9 +55,8 @@ static const struct schema apply_schema = SCHEMA("settings.apply", struct settin
 static const struct field answer_fields[] = {
     SHAPE_TEXT("artifact"), SHAPE_TEXT("message"),
     SHAPE_TEXT("restart_id",
-               .help = "follow it at /v1/restarts/{artifact}; absent if shared secrets are unchanged",
-               OR_LEFT_OUT),
-    SHAPE_TEXT("scope", .help = "of that restart; empty without environments", OR_LEFT_OUT)};
+               .help = "follow it at /v1/restarts/{artifact}; empty if shared secrets are unchanged"),
+    SHAPE_TEXT("scope", .help = "of that restart; empty without environments")};
 static const struct schema answer_shape = SHAPE("settings changed", answer_fields);
 
 struct change {

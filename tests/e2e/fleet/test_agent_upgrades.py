@@ -77,7 +77,12 @@ def agent_of(host):
 
 
 def build_of(host):
-    found = re.search(rb"(?:^|\0)BUILD=(\w+)", pathlib.Path(f"/proc/{agent_of(host)}/environ").read_bytes())
+    """The build of its agent, or "none" between two agents, when the lock is empty or names the one that has ended."""
+    try:
+        variables = pathlib.Path(f"/proc/{agent_of(host)}/environ").read_bytes()
+    except (IndexError, FileNotFoundError, ProcessLookupError):
+        return "none"
+    found = re.search(rb"(?:^|\0)BUILD=(\w+)", variables)
     return found[1].decode() if found else "installed"
 
 

@@ -29,7 +29,7 @@ if(AUTONOMY_CLI_ONLY)
   return()
 endif()
 
-add_library(autonomy_kv STATIC kv/kv.c kv/kv_options.c kv/kv_overlay.c kv/kv_purge.c kv/kv_wal.c)
+add_library(autonomy_kv STATIC kv/kv.c kv/kv_iterator.c kv/kv_options.c kv/kv_overlay.c kv/kv_pending.c kv/kv_purge.c kv/kv_rows.c kv/kv_wal.c kv/kv_write.c)
 target_link_libraries(autonomy_kv PUBLIC autonomy_disk ${ROCKSDB_LIBRARY} Threads::Threads)
 
 add_library(autonomy_worker STATIC process/worker.c process/wake.c)

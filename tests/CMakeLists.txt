@@ -81,7 +81,7 @@ foreach(test base/test_log_queue base/process/test_worker base/process/test_wake
     fsm/test_view_threads node/requests/test_mailbox consensus/test_log_rocksdb
     node/http/test_connections node/http/test_waiting node/http/test_stream node/http/test_notices node/http/test_other_clients
     base/httpd/test_httpd agent/serve/test_serve node/http/test_slow node/http/test_lanes
-    node/client/test_outside node/test_node base/kv/test_kv_recent)
+    node/client/test_outside node/test_node base/kv/test_kv_pending base/kv/test_kv_recent)
   string(REPLACE "/" "_" name ${test})
   add_dependencies(tsan_tests unit_${name})
   set_property(TEST unit/${test} APPEND PROPERTY LABELS tsan)

@@ -11,7 +11,7 @@
  *   - checkpoint_create with log_size_for_flush > 0 left out what was in memory only: it is 0 here;
  *   - a walk that minds deleted ranges ended early, without an error, where the next table of a level was
  * damaged: only the raft log has deleted ranges, and there a second walk that doesn't mind them looks for
- * damage. See read_options() and guard_follows(). */
+ * damage. See kv_read_options(), and guard_follows() in kv_iterator.c. */
 #include "base/clock.h"
 #include "base/kv/kv_internal.h"
 
@@ -30,62 +30,16 @@
 #include "base/kv/kv_options.h"
 #include "base/kv/kv_recent.h"
 #include "base/kv/kv_wal.h"
-#include "base/kv/kv_writes.h"
 
 /* Not fuzzed. Input: how many tables RocksDB says that it has */
 
-#define PERF_LEVEL_NONE  1
 #define FLUSH_LOOK_MS    2
 #define LOG_FOLDER       "autonomy-kv."
 #define LOG_FOLDER_OLD_S 3600
 #define LOOKS_A_FLUSH    500 /* a second */
+#define PENDING_SHARE    32 /* of the memory. More would save little, and hold up the writer longer at once */
 
 static _Atomic int stores_open;
-
-struct kv {
-    rocksdb_t *db;               /* NULL while a recovery has failed, */
-    enum error_code closed_code; /* then: why */
-    rocksdb_options_t *options;
-    rocksdb_readoptions_t *read;
-    char *folder;
-    bool wal;
-    bool read_only;
-    bool is_full; /* its write-ahead log has found no space */
-    pthread_rwlock_t
-        use; /* held for reading while `db` is used, for writing while kv_recover() exchanges it */
-    _Atomic unsigned open; /* snapshots and iterators: none may outlive the store */
-    _Atomic uint64_t writes;
-    struct kv_recent *recent;   /* has no room in a store with a write-ahead log, which may delete ranges */
-    pthread_mutex_t write_lock; /* for `recent` and `is_full` */
-    pthread_mutex_t flush_lock; /* one at a time: see flush_begin() */
-    pthread_mutex_t damage_lock;
-    struct error damage; /* the first one met */
-};
-
-struct kv_batch {
-    rocksdb_writebatch_t *batch;
-    bool deletes_range;
-};
-
-struct kv_snapshot {
-    const rocksdb_snapshot_t *snapshot;
-    rocksdb_readoptions_t *read;
-    uint64_t version; /* of `recent` */
-    bool spares_cache;
-};
-
-struct kv_iterator {
-    struct kv *kv;
-    struct kv_merge *merge; /* NULL: of the store alone */
-    rocksdb_iterator_t *at; /* NULL: the store isn't open */
-    rocksdb_readoptions_t *read;
-    rocksdb_iterator_t *guard; /* the same walk through deleted ranges, too; NULL: there are none */
-    rocksdb_readoptions_t *guard_read;
-    uint8_t *first, *limit; /* copies: RocksDB keeps pointing at its bounds */
-    size_t first_bytes, limit_bytes;
-    bool backwards;
-    bool started;
-};
 
 /* RocksDB's C interface gives texts only; these are what its Status puts at their head or ends them with. */
 static enum error_code code_of(const char *text)
@@ -129,8 +83,7 @@ bool kv_damage(struct kv *self, struct error *out)
     return damaged;
 }
 
-/* Frees `text`; ERROR_OK when it is NULL. */
-static enum error_code done(struct kv *self, const char *what, char *text, struct error *error)
+enum error_code kv_done(struct kv *self, const char *what, char *text, struct error *error)
 {
     if (!text)
         return ERROR_OK;
@@ -141,7 +94,7 @@ static enum error_code done(struct kv *self, const char *what, char *text, struc
     return code;
 }
 
-static enum error_code not_open(const struct kv *self, struct error *error)
+enum error_code kv_not_open(const struct kv *self, struct error *error)
 {
     return error_set(error, self->closed_code, "store %s is closed: it could not be opened again",
                      self->folder);
@@ -151,7 +104,7 @@ static enum error_code not_open(const struct kv *self, struct error *error)
  * ---------------------------------------------------------------------------------------------------- */
 
 /* Minding deleted ranges costs time and hides damage: only the log does. */
-static rocksdb_readoptions_t *read_options(const struct kv *self)
+rocksdb_readoptions_t *kv_read_options(const struct kv *self)
 {
     rocksdb_readoptions_t *read = rocksdb_readoptions_create();
     rocksdb_readoptions_set_verify_checksums(read, 1);
@@ -218,7 +171,7 @@ static enum error_code open_inside(struct kv *self, struct error *error)
         (void)!disk_remove(log_folder, NULL); /* a rest of it in memory harms nobody */
     if (text)
         self->db = NULL;
-    return done(self, "can't open store", text, error);
+    return kv_done(self, "can't open store", text, error);
 }
 
 static void release(struct kv *self)
@@ -229,6 +182,8 @@ static void release(struct kv *self)
     rocksdb_readoptions_destroy(self->read);
     rocksdb_options_destroy(self->options);
     pthread_rwlock_destroy(&self->use);
+    kv_batch_free(self->batch);
+    kv_pending_free(self->pending);
     kv_recent_free(self->recent);
     pthread_mutex_destroy(&self->write_lock);
     pthread_mutex_destroy(&self->flush_lock);
@@ -260,10 +215,13 @@ enum error_code kv_open(const char *folder, const struct kv_options *options, st
               pthread_mutex_init(&self->write_lock, NULL) == 0,
           "no lock");
     self->recent = kv_recent_new(options->wal ? 0 : kv_options_memory(options) / 4);
+    self->pending =
+        kv_pending_new(options->wal || options->read_only ? 0 : kv_options_memory(options) / PENDING_SHARE);
+    self->batch = kv_batch_new();
     self->options = kv_options_make(options);
     snprintf(damaged, sizeof(damaged), "%s/" KV_DAMAGED_FILE, folder);
     rocksdb_options_set_disable_auto_compactions(self->options, disk_exists(damaged));
-    self->read = read_options(self);
+    self->read = kv_read_options(self);
     threads_add();
     code = open_inside(self, error);
     if (code) {
@@ -272,11 +230,6 @@ enum error_code kv_open(const char *folder, const struct kv_options *options, st
     }
     *out = self;
     return ERROR_OK;
-}
-
-rocksdb_t *kv_database(const struct kv *self)
-{
-    return self->db;
 }
 
 void kv_close(struct kv *self)
@@ -309,12 +262,12 @@ void kv_close_soon(struct kv *self)
 
 enum error_code kv_recover(struct kv *self, struct error *error)
 {
+    CHECK(self->wal, "store %s has no write-ahead log, and would forget its writes", self->folder);
     pthread_rwlock_wrlock(&self->use);
     CHECK(self->open == 0, "store %s is recovered while %u snapshots and iterators are open", self->folder,
           self->open);
     if (self->db)
         rocksdb_close(self->db);
-    kv_recent_clear(self->recent);
     self->is_full = false;
     enum error_code code = self->closed_code = open_inside(self, error);
     pthread_rwlock_unlock(&self->use);
@@ -327,6 +280,9 @@ enum error_code kv_recover(struct kv *self, struct error *error)
 enum error_code kv_get(struct kv *self, const struct kv_snapshot *snapshot, struct span key,
                        struct bytes *value, struct error *error)
 {
+    bool is_deleted;
+    if (kv_pending_get(self->pending, snapshot ? &snapshot->view : NULL, key, value, &is_deleted))
+        return is_deleted ? ERROR_NOT_FOUND : ERROR_OK;
     const uint64_t version = snapshot ? snapshot->version : kv_recent_version(self->recent);
     const enum kv_recalled recalled = kv_recent_get(self->recent, version, key, value);
     if (recalled != KV_UNKNOWN)
@@ -336,11 +292,11 @@ enum error_code kv_get(struct kv *self, const struct kv_snapshot *snapshot, stru
     pthread_rwlock_rdlock(&self->use);
     if (!self->db) {
         pthread_rwlock_unlock(&self->use);
-        return not_open(self, error);
+        return kv_not_open(self, error);
     }
     rocksdb_pinnableslice_t *found =
         rocksdb_get_pinned(self->db, snapshot ? snapshot->read : self->read, key.data, key.bytes, &text);
-    code = done(self, "can't read store", text, error);
+    code = kv_done(self, "can't read store", text, error);
     if (code == ERROR_OK && !found) {
         kv_recent_keep(self->recent, version, key, NULL);
         code = ERROR_NOT_FOUND;
@@ -362,9 +318,12 @@ struct kv_snapshot *kv_snapshot_take(struct kv *self)
     pthread_rwlock_rdlock(&self->use);
     CHECK(self->db, "store %s is closed", self->folder);
     self->open++;
+    kv_pending_lock(self->pending);
+    snapshot->view = kv_pending_hold(self->pending, NULL);
     snapshot->version = kv_recent_version(self->recent);
     snapshot->snapshot = rocksdb_create_snapshot(self->db);
-    snapshot->read = read_options(self);
+    kv_pending_unlock(self->pending);
+    snapshot->read = kv_read_options(self);
     rocksdb_readoptions_set_snapshot(snapshot->read, snapshot->snapshot);
     pthread_rwlock_unlock(&self->use);
     return snapshot;
@@ -381,286 +340,9 @@ void kv_snapshot_release(struct kv *self, struct kv_snapshot *snapshot)
         return;
     rocksdb_readoptions_destroy(snapshot->read);
     rocksdb_release_snapshot(self->db, snapshot->snapshot);
+    kv_pending_release(self->pending, snapshot->view);
     self->open--;
     free(snapshot);
-}
-
-/* --- writing
- * ---------------------------------------------------------------------------------------------------- */
-
-struct kv_batch *kv_batch_new(void)
-{
-    struct kv_batch *batch = memory_zero(1, sizeof(*batch));
-    batch->batch = rocksdb_writebatch_create();
-    return batch;
-}
-
-void kv_batch_free(struct kv_batch *batch)
-{
-    if (!batch)
-        return;
-    rocksdb_writebatch_destroy(batch->batch);
-    free(batch);
-}
-
-void kv_batch_clear(struct kv_batch *batch)
-{
-    rocksdb_writebatch_clear(batch->batch);
-    batch->deletes_range = false;
-}
-
-void kv_batch_put(struct kv_batch *batch, struct span key, struct span value)
-{
-    rocksdb_writebatch_put(batch->batch, key.data, key.bytes, value.data, value.bytes);
-}
-
-void kv_batch_delete(struct kv_batch *batch, struct span key)
-{
-    rocksdb_writebatch_delete(batch->batch, key.data, key.bytes);
-}
-
-void kv_batch_delete_range(struct kv_batch *batch, struct span first, struct span limit)
-{
-    rocksdb_writebatch_delete_range(batch->batch, first.data, first.bytes, limit.data, limit.bytes);
-    batch->deletes_range = true;
-}
-
-static rocksdb_writeoptions_t *write_options(const struct kv *self, struct kv_write_options wanted)
-{
-    CHECK(!wanted.sync || self->wal, "a synced write to %s, which keeps no write-ahead log", self->folder);
-    rocksdb_writeoptions_t *options = rocksdb_writeoptions_create();
-    rocksdb_writeoptions_set_sync(options, wanted.sync);
-    rocksdb_writeoptions_disable_WAL(options, !self->wal);
-    return options;
-}
-
-static void note_put(void *recent, const char *key, size_t key_bytes, const char *value, size_t value_bytes)
-{
-    kv_recent_change(recent, span_of(key, key_bytes), &(struct span){value, value_bytes});
-}
-
-static void note_delete(void *recent, const char *key, size_t key_bytes)
-{
-    kv_recent_change(recent, span_of(key, key_bytes), NULL);
-}
-
-static void write_with_recent(struct kv *self, const rocksdb_writeoptions_t *options, struct kv_batch *batch,
-                              char **text)
-{
-    kv_recent_begin_write(self->recent);
-    rocksdb_writebatch_iterate(batch->batch, self->recent, note_put, note_delete);
-    rocksdb_write(self->db, options, batch->batch, text);
-    kv_recent_end_write(self->recent, *text == NULL);
-}
-
-static enum error_code write_locked(struct kv *self, struct kv_batch *batch, struct kv_write_options wanted,
-                                    struct error *error)
-{
-    char *text = NULL;
-    if (self->is_full)
-        return error_set(error, ERROR_NO_SPACE, "can't write store %s: No space left on device",
-                         self->folder);
-    rocksdb_set_perf_level(PERF_LEVEL_NONE); /* this thread's: otherwise it counts every comparison of keys */
-    rocksdb_writeoptions_t *options = write_options(self, wanted);
-    if (self->wal)
-        rocksdb_write(self->db, options, batch->batch, &text);
-    else
-        write_with_recent(self, options, batch, &text);
-    rocksdb_writeoptions_destroy(options);
-    self->writes++;
-    const enum error_code code = done(self, "can't write store", text, error);
-    self->is_full = code == ERROR_NO_SPACE && self->wal;
-    return code;
-}
-
-enum error_code kv_write(struct kv *self, struct kv_batch *batch, struct kv_write_options wanted,
-                         struct error *error)
-{
-    CHECK(!batch->deletes_range || self->wal, "a range is deleted in %s, whose readers ignore deleted ranges",
-          self->folder);
-    pthread_rwlock_rdlock(&self->use);
-    pthread_mutex_lock(&self->write_lock);
-    const enum error_code code = self->db ? write_locked(self, batch, wanted, error) : not_open(self, error);
-    pthread_mutex_unlock(&self->write_lock);
-    pthread_rwlock_unlock(&self->use);
-    return code;
-}
-
-uint64_t kv_writes(struct kv *self)
-{
-    return self->writes;
-}
-
-/* --- walking
- * ---------------------------------------------------------------------------------------------------- */
-
-static uint8_t *copy(struct span span)
-{
-    uint8_t *data = memory_new(span.bytes);
-    if (span.bytes > 0)
-        memcpy(data, span.data, span.bytes);
-    return data;
-}
-
-static rocksdb_readoptions_t *walk_options(const struct kv_iterator *iterator,
-                                           const struct kv_snapshot *snapshot)
-{
-    rocksdb_readoptions_t *read = read_options(iterator->kv);
-    if (snapshot)
-        rocksdb_readoptions_set_snapshot(read, snapshot->snapshot);
-    if (snapshot && snapshot->spares_cache)
-        rocksdb_readoptions_set_fill_cache(read, 0);
-    if (iterator->first_bytes > 0)
-        rocksdb_readoptions_set_iterate_lower_bound(read, (const char *)iterator->first,
-                                                    iterator->first_bytes);
-    if (iterator->limit_bytes > 0)
-        rocksdb_readoptions_set_iterate_upper_bound(read, (const char *)iterator->limit,
-                                                    iterator->limit_bytes);
-    return read;
-}
-
-struct kv_iterator *kv_iterate(struct kv *self, const struct kv_snapshot *snapshot, struct span first,
-                               struct span limit, bool backwards)
-{
-    struct kv_iterator *iterator = memory_zero(1, sizeof(*iterator));
-    *iterator = (struct kv_iterator){.kv = self,
-                                     .first = copy(first),
-                                     .limit = copy(limit),
-                                     .first_bytes = first.bytes,
-                                     .limit_bytes = limit.bytes,
-                                     .backwards = backwards};
-    iterator->read = walk_options(iterator, snapshot);
-    if (self->wal) {
-        iterator->guard_read = walk_options(iterator, snapshot);
-        rocksdb_readoptions_set_ignore_range_deletions(iterator->guard_read, 1);
-    }
-    pthread_rwlock_rdlock(&self->use); /* until kv_iterator_close(), on the same thread */
-    self->open++;
-    if (self->db) {
-        iterator->at = rocksdb_create_iterator(self->db, iterator->read);
-        if (self->wal)
-            iterator->guard = rocksdb_create_iterator(self->db, iterator->guard_read);
-    }
-    return iterator;
-}
-
-void kv_iterator_merge(struct kv_iterator *iterator, struct kv_merge *merge)
-{
-    CHECK(!iterator->merge && !iterator->started, "an overlay is added to a walk that has begun");
-    iterator->merge = merge;
-}
-
-static struct span key_at(const rocksdb_iterator_t *at)
-{
-    struct span key;
-    key.data = rocksdb_iter_key(at, &key.bytes);
-    return key;
-}
-
-static void seek_start(const struct kv_iterator *iterator, rocksdb_iterator_t *at)
-{
-    const struct span limit = span_of(iterator->limit, iterator->limit_bytes);
-    if (!iterator->backwards) {
-        rocksdb_iter_seek(at, (const char *)iterator->first, iterator->first_bytes);
-        return;
-    }
-    if (limit.bytes == 0) {
-        rocksdb_iter_seek_to_last(at);
-        return;
-    }
-    rocksdb_iter_seek_for_prev(at, limit.data, limit.bytes);
-    if (rocksdb_iter_valid(at) && kv_key_compare(key_at(at), limit) >= 0)
-        rocksdb_iter_prev(at);
-}
-
-static void move_on(const struct kv_iterator *iterator, rocksdb_iterator_t *at)
-{
-    if (!iterator->started)
-        seek_start(iterator, at);
-    else if (rocksdb_iter_valid(at))
-        iterator->backwards ? rocksdb_iter_prev(at) : rocksdb_iter_next(at);
-}
-
-static bool inside(const struct kv_iterator *iterator, struct span key)
-{
-    if (iterator->backwards)
-        return kv_key_compare(key, span_of(iterator->first, iterator->first_bytes)) >= 0;
-    return iterator->limit_bytes == 0 ||
-           kv_key_compare(key, span_of(iterator->limit, iterator->limit_bytes)) < 0;
-}
-
-/* Takes the guard to where the walk is, or with it to the end (`key` is NULL).
- * @return false when it met damage on the way, which the walk may have passed over */
-static bool guard_follows(const struct kv_iterator *iterator, const struct span *key)
-{
-    rocksdb_iterator_t *guard = iterator->guard;
-    char *text = NULL;
-    while (rocksdb_iter_valid(guard)) {
-        const int order = key ? kv_key_compare(key_at(guard), *key) : 0;
-        if (key && (iterator->backwards ? order <= 0 : order >= 0))
-            return true;
-        iterator->backwards ? rocksdb_iter_prev(guard) : rocksdb_iter_next(guard);
-    }
-    rocksdb_iter_get_error(guard, &text);
-    rocksdb_free(text);
-    return !text;
-}
-
-bool kv_iterator_step(struct kv_iterator *iterator, struct span *key, struct span *value)
-{
-    if (!iterator->at)
-        return false;
-    if (iterator->guard)
-        move_on(iterator,
-                iterator->guard); /* first, so that what it has read is in the cache for the other */
-    move_on(iterator, iterator->at);
-    iterator->started = true;
-    const struct span found = rocksdb_iter_valid(iterator->at) ? key_at(iterator->at) : span_of(NULL, 0);
-    const bool more = rocksdb_iter_valid(iterator->at) && inside(iterator, found);
-    if (iterator->guard && !guard_follows(iterator, more ? &found : NULL))
-        return false;
-    if (!more)
-        return false;
-    *key = found;
-    value->data = rocksdb_iter_value(iterator->at, &value->bytes);
-    return true;
-}
-
-bool kv_iterator_next(struct kv_iterator *iterator, struct span *key, struct span *value)
-{
-    if (!iterator->at)
-        return false; /* the walk's end reports it */
-    return iterator->merge ? kv_merge_next(iterator->merge, iterator, key, value)
-                           : kv_iterator_step(iterator, key, value);
-}
-
-enum error_code kv_iterator_close(struct kv_iterator *iterator, struct error *error)
-{
-    char *text = NULL;
-    struct kv *self = iterator->kv;
-    enum error_code code = ERROR_OK;
-    if (iterator->at) {
-        rocksdb_iter_get_error(iterator->at, &text);
-        if (!text && iterator->guard)
-            rocksdb_iter_get_error(iterator->guard, &text);
-        code = done(self, "can't read store", text, error);
-        rocksdb_iter_destroy(iterator->at);
-        if (iterator->guard)
-            rocksdb_iter_destroy(iterator->guard);
-    } else {
-        code = not_open(self, error);
-    }
-    if (iterator->merge)
-        kv_merge_free(iterator->merge);
-    self->open--;
-    pthread_rwlock_unlock(&self->use);
-    rocksdb_readoptions_destroy(iterator->read);
-    if (iterator->guard_read)
-        rocksdb_readoptions_destroy(iterator->guard_read);
-    free(iterator->first);
-    free(iterator->limit);
-    free(iterator);
-    return code;
 }
 
 /* --- the whole store
@@ -692,7 +374,9 @@ static void flush_end(struct kv *self, bool hurries)
 /* Flushes, and goes on until nothing written before is in memory only. */
 static char *flush_inside(struct kv *self)
 {
-    char *text = NULL;
+    pthread_mutex_lock(&self->write_lock);
+    char *text = kv_write_pending(self);
+    pthread_mutex_unlock(&self->write_lock);
     rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
     rocksdb_flushoptions_set_wait(options, 1);
     for (unsigned looks = 0; !text; looks++) {
@@ -712,13 +396,13 @@ enum error_code kv_flush(struct kv *self, struct error *error)
     pthread_rwlock_rdlock(&self->use);
     if (!self->db) {
         pthread_rwlock_unlock(&self->use);
-        return not_open(self, error);
+        return kv_not_open(self, error);
     }
     const bool hurries = flush_begin(self);
     char *text = flush_inside(self);
     flush_end(self, hurries);
     pthread_rwlock_unlock(&self->use);
-    return done(self, "can't flush store", text, error);
+    return kv_done(self, "can't flush store", text, error);
 }
 
 enum error_code kv_checkpoint(struct kv *self, const char *folder, struct error *error)
@@ -726,7 +410,7 @@ enum error_code kv_checkpoint(struct kv *self, const char *folder, struct error 
     pthread_rwlock_rdlock(&self->use);
     if (!self->db) {
         pthread_rwlock_unlock(&self->use);
-        return not_open(self, error);
+        return kv_not_open(self, error);
     }
     const bool hurries = flush_begin(self); /* making a copy flushes once more */
     char *text = flush_inside(self);
@@ -737,7 +421,7 @@ enum error_code kv_checkpoint(struct kv *self, const char *folder, struct error 
         rocksdb_checkpoint_object_destroy(checkpoint);
     flush_end(self, hurries);
     pthread_rwlock_unlock(&self->use);
-    enum error_code code = done(self, "can't copy store", text, error);
+    enum error_code code = kv_done(self, "can't copy store", text, error);
     return code ? error_prefix(error, "checkpoint to %s", folder) : ERROR_OK;
 }
 
@@ -747,7 +431,7 @@ enum error_code kv_verify(struct kv *self, struct error *error)
     pthread_rwlock_rdlock(&self->use);
     if (!self->db) {
         pthread_rwlock_unlock(&self->use);
-        return not_open(self, error);
+        return kv_not_open(self, error);
     }
     rocksdb_readoptions_t *read = rocksdb_readoptions_create();
     rocksdb_readoptions_set_verify_checksums(read, 1);
@@ -760,7 +444,7 @@ enum error_code kv_verify(struct kv *self, struct error *error)
     rocksdb_iter_destroy(at);
     rocksdb_readoptions_destroy(read);
     pthread_rwlock_unlock(&self->use);
-    return done(self, "can't verify store", text, error);
+    return kv_done(self, "can't verify store", text, error);
 }
 
 enum error_code kv_salvage_tail(const char *folder, const char *to, struct kv **out, struct error *error)

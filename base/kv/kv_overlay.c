@@ -22,8 +22,8 @@
 #define KEPT_BYTES  (8u * 1024u * 1024u) /* memory that a cleared overlay keeps for the next group */
 #define FIRST_BYTES 256u
 
-struct pending { /* one put or delete */
-    size_t at;   /* of its key in `data`, its value behind */
+struct write { /* one put or delete */
+    size_t at; /* of its key in `data`, its value behind */
     uint32_t key_bytes, value_bytes;
     uint32_t hash;
     uint32_t next;    /* in its bucket's chain */
@@ -36,9 +36,8 @@ struct pending { /* one put or delete */
 struct kv_overlay {
     struct kv *kv;
     const struct kv_snapshot *snapshot; /* NULL: over what holds now */
-    struct kv_batch *batch;
     struct bytes data;
-    struct pending *writes;
+    struct write *writes;
     uint32_t count, capacity;
     uint32_t *buckets;     /* newest write by key; NONE: empty */
     uint32_t bucket_count; /* a power of two */
@@ -48,12 +47,12 @@ struct kv_overlay {
     uint32_t iterators;
 };
 
-static struct span key_of(const struct kv_overlay *overlay, const struct pending *write)
+static struct span key_of(const struct kv_overlay *overlay, const struct write *write)
 {
     return span_of(overlay->data.data + write->at, write->key_bytes);
 }
 
-static struct span value_of(const struct kv_overlay *overlay, const struct pending *write)
+static struct span value_of(const struct kv_overlay *overlay, const struct write *write)
 {
     return span_of(overlay->data.data + write->at + write->key_bytes, write->value_bytes);
 }
@@ -71,7 +70,6 @@ struct kv_overlay *kv_overlay_new(struct kv *self)
 {
     struct kv_overlay *overlay = memory_zero(1, sizeof(*overlay));
     overlay->kv = self;
-    overlay->batch = kv_batch_new();
     bytes_init(&overlay->data, 0);
     buckets_make(overlay, BUCKETS_MIN);
     memset(overlay->first, 0xff, sizeof(overlay->first));
@@ -90,7 +88,6 @@ void kv_overlay_free(struct kv_overlay *overlay)
     if (!overlay)
         return;
     CHECK(overlay->iterators == 0, "an overlay is freed while %u iterators are open", overlay->iterators);
-    kv_batch_free(overlay->batch);
     bytes_done(&overlay->data);
     free(overlay->writes);
     free(overlay->buckets);
@@ -126,7 +123,7 @@ static uint32_t *find(struct kv_overlay *overlay, struct span key, uint32_t hash
 {
     uint32_t *at = chain_of(overlay, hash);
     while (*at != NONE) {
-        struct pending *write = &overlay->writes[*at];
+        struct write *write = &overlay->writes[*at];
         if (write->hash == hash && span_equal(key_of(overlay, write), key))
             break;
         at = &write->next;
@@ -145,7 +142,7 @@ static void grow(struct kv_overlay *overlay)
         return;
     buckets_make(overlay, overlay->bucket_count * 2);
     for (uint32_t i = 0; i < overlay->count; i++) {
-        struct pending *write = &overlay->writes[i];
+        struct write *write = &overlay->writes[i];
         if (write->covered)
             continue;
         uint32_t *chain = chain_of(overlay, write->hash);
@@ -163,8 +160,8 @@ static void add(struct kv_overlay *overlay, struct span key, struct span value, 
     const uint32_t hash = (uint32_t)span_hash(key), position = overlay->count++;
     uint32_t *at = find(overlay, key, hash);
     uint32_t *first = &overlay->first[*(const uint8_t *)key.data];
-    struct pending *write = &overlay->writes[position];
-    *write = (struct pending){
+    struct write *write = &overlay->writes[position];
+    *write = (struct write){
         .at = overlay->data.length,
         .key_bytes = (uint32_t)key.bytes,
         .value_bytes = (uint32_t)value.bytes,
@@ -198,13 +195,13 @@ void kv_overlay_delete(struct kv_overlay *overlay, struct span key)
 static void take_back(struct kv_overlay *overlay)
 {
     const uint32_t position = overlay->count - 1;
-    struct pending *write = &overlay->writes[position];
+    struct write *write = &overlay->writes[position];
     uint32_t *at = find(overlay, key_of(overlay, write), write->hash);
     CHECK(*at == position, "write %u is not the newest of its key, %u is", position, *at);
     if (write->older == NONE) {
         *at = write->next;
     } else {
-        struct pending *older = &overlay->writes[write->older];
+        struct write *older = &overlay->writes[write->older];
         older->next = write->next;
         older->covered = false;
         *at = write->older;
@@ -251,19 +248,12 @@ enum error_code kv_overlay_get(struct kv_overlay *overlay, struct span key, stru
     const uint32_t hash = (uint32_t)span_hash(key), position = *find(overlay, key, hash);
     if (position == NONE)
         return kv_get(overlay->kv, overlay->snapshot, key, value, error);
-    const struct pending *write = &overlay->writes[position];
+    const struct write *write = &overlay->writes[position];
     if (write->deleted)
         return ERROR_NOT_FOUND;
     const struct span found = value_of(overlay, write);
     bytes_append(value, found.data, found.bytes);
     return ERROR_OK;
-}
-
-int kv_key_compare(struct span a, struct span b)
-{
-    const size_t common = a.bytes < b.bytes ? a.bytes : b.bytes;
-    const int order = common > 0 ? memcmp(a.data, b.data, common) : 0;
-    return order ? order : (a.bytes > b.bytes) - (a.bytes < b.bytes);
 }
 
 struct sorted { /* by key; the key is at hand for the comparisons */
@@ -287,8 +277,8 @@ static struct sorted *sorted_writes(const struct kv_overlay *overlay, struct spa
     for (unsigned byte = low; byte <= high; byte++) {
         for (uint32_t i = overlay->first[byte]; i != NONE; i = overlay->writes[i].sibling) {
             const struct span key = key_of(overlay, &overlay->writes[i]);
-            if (overlay->writes[i].covered || kv_key_compare(key, first) < 0 ||
-                (limit.bytes > 0 && kv_key_compare(key, limit) >= 0))
+            if (overlay->writes[i].covered ||
+                !kv_range_has(&(struct kv_range){.first = first, .limit = limit}, key))
                 continue;
             if (found == capacity) {
                 capacity = capacity ? capacity * 2 : 64;
@@ -303,98 +293,76 @@ static struct sorted *sorted_writes(const struct kv_overlay *overlay, struct spa
     return rows;
 }
 
+static struct kv_row row_of(const struct kv_overlay *overlay, const struct write *write)
+{
+    return (struct kv_row){key_of(overlay, write), value_of(overlay, write), write->deleted};
+}
+
+struct newest_writes { /* of each key, in the order in which they came */
+    struct kv_rows rows;
+    const struct kv_overlay *overlay;
+    uint32_t passed;
+};
+
+static bool next_newest(struct kv_rows *rows, struct kv_row *out)
+{
+    struct newest_writes *self = (struct newest_writes *)rows;
+    while (self->passed < self->overlay->count) {
+        const struct write *write = &self->overlay->writes[self->passed++];
+        if (!write->covered) {
+            *out = row_of(self->overlay, write);
+            return true;
+        }
+    }
+    return false;
+}
+
 enum error_code kv_overlay_write(struct kv_overlay *overlay, struct kv_write_options options,
                                  struct error *error)
 {
     CHECK(overlay->snapshot == NULL, "an overlay over a snapshot is never written");
-    kv_batch_clear(overlay->batch);
-    for (uint32_t i = 0; i < overlay->count; i++) {
-        const struct pending *write = &overlay->writes[i];
-        if (write->covered)
-            continue;
-        if (write->deleted)
-            kv_batch_delete(overlay->batch, key_of(overlay, write));
-        else
-            kv_batch_put(overlay->batch, key_of(overlay, write), value_of(overlay, write));
-    }
-    const enum error_code code = kv_write(overlay->kv, overlay->batch, options, error);
-    kv_batch_clear(overlay->batch);
-    return code;
+    struct newest_writes writes = {.rows.next = next_newest, .overlay = overlay};
+    return kv_write_rows(overlay->kv, &writes.rows, (struct kv_size){overlay->count, overlay->data.length},
+                         options, error);
 }
 
 /* --- walking --- */
 
-struct kv_merge {
+struct overlay_walk {
+    struct kv_rows rows;
     struct kv_overlay *overlay;
-    struct sorted *rows;
-    uint32_t count, at; /* `at` rows are behind us */
+    struct sorted *sorted;
+    uint32_t count, passed;
     bool backwards;
-    bool loaded, ended;     /* the store's next pair: it is at hand; there is none */
-    struct span key, value; /* that pair */
 };
+
+static bool next_write(struct kv_rows *rows, struct kv_row *out)
+{
+    struct overlay_walk *walk = (struct overlay_walk *)rows;
+    if (walk->passed == walk->count)
+        return false;
+    const uint32_t at = walk->passed++;
+    const struct sorted *row = &walk->sorted[walk->backwards ? walk->count - 1 - at : at];
+    *out = row_of(walk->overlay, &walk->overlay->writes[row->position]);
+    return true;
+}
+
+static void free_walk(struct kv_rows *rows)
+{
+    struct overlay_walk *walk = (struct overlay_walk *)rows;
+    walk->overlay->iterators--;
+    free(walk->sorted);
+    free(walk);
+}
 
 struct kv_iterator *kv_overlay_iterate(struct kv_overlay *overlay, struct span first, struct span limit,
                                        bool backwards)
 {
     struct kv_iterator *iterator = kv_iterate(overlay->kv, overlay->snapshot, first, limit, backwards);
-    struct kv_merge *merge = memory_zero(1, sizeof(*merge));
-    merge->overlay = overlay;
-    merge->backwards = backwards;
-    merge->rows = sorted_writes(overlay, first, limit, &merge->count);
+    struct overlay_walk *walk = memory_new(sizeof *walk);
+    *walk = (struct overlay_walk){.rows.next = next_write, .overlay = overlay, .backwards = backwards};
+    walk->sorted = sorted_writes(overlay, first, limit, &walk->count);
     overlay->iterators++;
-    kv_iterator_merge(iterator, merge);
+    kv_iterator_cover(iterator, &walk->rows, free_walk);
     return iterator;
-}
-
-static const struct sorted *merge_row(const struct kv_merge *merge)
-{
-    if (merge->at == merge->count)
-        return NULL;
-    return &merge->rows[merge->backwards ? merge->count - 1 - merge->at : merge->at];
-}
-
-/* Below 0: the store's pair comes first; above 0: the overlay's; 0: both have the key. */
-static int merge_order(const struct kv_merge *merge, const struct sorted *row)
-{
-    if (!row)
-        return -1;
-    if (merge->ended)
-        return 1;
-    const int order = kv_key_compare(merge->key, row->key);
-    return merge->backwards ? -order : order;
-}
-
-bool kv_merge_next(struct kv_merge *merge, struct kv_iterator *iterator, struct span *key, struct span *value)
-{
-    for (;;) {
-        if (!merge->loaded && !merge->ended) {
-            merge->loaded = kv_iterator_step(iterator, &merge->key, &merge->value);
-            merge->ended = !merge->loaded;
-        }
-        const struct sorted *row = merge_row(merge);
-        if (!row && merge->ended)
-            return false;
-        const int order = merge_order(merge, row);
-        if (order <= 0)
-            merge->loaded = false; /* it is taken, or covered */
-        if (order < 0) {
-            *key = merge->key;
-            *value = merge->value;
-            return true;
-        }
-        merge->at++;
-        const struct pending *write = &merge->overlay->writes[row->position];
-        if (write->deleted)
-            continue;
-        *key = row->key;
-        *value = value_of(merge->overlay, write);
-        return true;
-    }
-}
-
-void kv_merge_free(struct kv_merge *merge)
-{
-    merge->overlay->iterators--;
-    free(merge->rows);
-    free(merge);
 }

@@ -23,7 +23,7 @@ enum error_code kv_purge(const char *folder, const char *first_bytes, struct err
     if (kv_open(folder, &(struct kv_options){0}, &store, error) != ERROR_OK)
         return error->code;
     for (const char *first = first_bytes; *first != '\0'; first++)
-        merge_range(kv_database(store), *first);
+        merge_range(store->db, *first);
     /* A merge returns no result, but after one has failed, the store refuses even an empty write. */
     struct kv_batch *nothing = kv_batch_new();
     const enum error_code code = kv_write(store, nothing, (struct kv_write_options){0}, error);

@@ -53,7 +53,7 @@
 #define LAST_ANSWERS_MS 200u /* for answers to leave before an exit at once */
 #define STALL_TIMEOUTS  4u   /* a loop turn longer than so many election timeouts is worth a line */
 #define PATH_BYTES      1200u
-#define USAGE_EVERY_NS  1000000u
+#define USAGE_EVERY_NS  5000000u
 
 /** The loop ends after this turn. The first reason stays, and who was told to stop doesn't start anew. */
 void node_finish(struct node *self, int code, const struct error *error)

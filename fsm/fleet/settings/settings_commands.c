@@ -475,11 +475,19 @@ static void record_change(void *context, const struct restart *begun)
     answer_with(self, begun);
 }
 
-/* A plan that lacks proof continues automatically. Beginning again would give one more host the unproven settings. */
+/* Beginning again would stop one more serving host, for settings that lack proof or have failed on a later host. If the first host
+ * has failed, it goes first again, and a new try costs nothing. */
 static bool is_worth_following(const struct restart *running, bool is_undo)
 {
+    const bool has_failed_later = running->stop == STOP_FAILURE && running->restarted > 0;
     return running->phase == RESTART_RUNNING || running->stop == STOP_UNPROVEN ||
-           (!is_undo && running->stop == STOP_BY_PERSON);
+           (!is_undo && (running->stop == STOP_BY_PERSON || has_failed_later));
+}
+
+static bool overrides_more(const struct restart_request *request, const struct restart_request *running)
+{
+    return request->despite_window > running->despite_window ||
+           request->despite_drain > running->despite_drain;
 }
 
 /* A job that is repeated, or a second responder, follows the plan that does it already. It overrides no person's stop.
@@ -491,7 +499,7 @@ static bool follow_running(struct change *self, bool is_undo, const char *deed)
     if (apply->level < LEVEL_8 ||
         !settings_find_restart(apply_reader(apply), &self->scope, apply->arena, &running) ||
         !running.is_open || !is_worth_following(&running, is_undo) || running.request.is_undo != is_undo ||
-        (!is_undo && self->restart.despite_window > running.request.despite_window))
+        (!is_undo && overrides_more(&self->restart, &running.request)))
         return false;
     self->number = self->history.notes[0].number;
     self->deed = deed;

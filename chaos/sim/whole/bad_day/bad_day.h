@@ -67,6 +67,8 @@ bool people_release(struct sim_version version, bool is_guarded);
 const char *people_set(struct sim_value value);
 /** @return likewise */
 const char *people_undo_settings(void);
+/** Sends the last command again, as a job that is retried. @return whether it was taken */
+bool people_repeat(void);
 /** Releases a random version, or sets a random value. */
 void people_release_next(void);
 /** As `autonomy rollout undo` does. @param pace  NULL: a random one */

@@ -44,7 +44,7 @@ static void note_overrides(void)
         day.overridden_ms = world.now_ms;
 }
 
-static bool repeat_command(void)
+bool people_repeat(void)
 {
     if (last.method == NULL)
         return false;
@@ -69,7 +69,7 @@ static bool send_command(const char *method, const char *path, const char *json)
     last.method = method;
     (void)text_print(last.path, sizeof last.path, "%s", path);
     (void)text_print(last.json, sizeof last.json, "%s", json);
-    return repeat_command();
+    return people_repeat();
 }
 
 const char *people_send(const char *path, const char *json)
@@ -297,7 +297,7 @@ void people_restart(void)
 static void repeat_or_raise(void)
 {
     if (world_chance(85) || day.is_sick)
-        (void)repeat_command();
+        (void)people_repeat();
     else
         world_command("level.raise", text_of("{'level': %u, 'reason': 'r'}", FSM_LEVEL));
 }

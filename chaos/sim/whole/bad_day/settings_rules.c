@@ -134,6 +134,10 @@ static void later_failure_stops_the_change(void)
                 settings_read_orders().pending == 2,
             "rules", "the change should wait after its second host; %u have tried it, and %u have it",
             count_tried_value(2), count_on_value(2));
+    REQUIRE(people_repeat(), "rules", "the repeated command is refused");
+    for (unsigned second = 0; second < 120; second++, pass_seconds(1))
+        REQUIRE(count_on_value(2) == 1 && count_on_value(1) == 3, "rules",
+                "a repeated command has stopped a serving host for settings that have failed");
     undo_value();
     await_value(1, 4, 60);
 }

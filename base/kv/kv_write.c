@@ -155,12 +155,19 @@ enum error_code kv_write(struct kv *self, struct kv_batch *batch, struct kv_writ
 
 /* --- an overlay's rows --- */
 
+/* While merges lag, RocksDB makes a writer wait in proportion to its batch. Gathered rows would turn many short waits into one long one. */
+static bool slows_writers(const struct kv *self)
+{
+    uint64_t rate = 0;
+    return rocksdb_property_int(self->db, "rocksdb.actual-delayed-write-rate", &rate) == 0 && rate != 0;
+}
+
 static char *add_to_pending(struct kv *self, struct kv_rows *rows, struct kv_size size)
 {
     /* RocksDB refuses even an empty batch once a flush has met a full disk, or a merge a damaged block. */
     kv_batch_clear(self->batch);
     char *text = write_to_database(self, self->batch, false);
-    if (text == NULL && !kv_pending_has_room(self->pending, size))
+    if (text == NULL && (!kv_pending_has_room(self->pending, size) || slows_writers(self)))
         text = kv_write_pending(self);
     if (text != NULL)
         return text;

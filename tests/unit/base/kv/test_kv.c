@@ -11,6 +11,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/kv/kv_internal.h"
 #include "support/small_disk.h"
 
 /* Runs this program again as the writer that gets killed: a mere fork would lack RocksDB's threads. */
@@ -429,6 +430,28 @@ static void large_group_is_taken_while_merges_lag(void **state)
     assert_int_equal(write_group(f, 1000000), ERROR_OK);
 }
 
+/* @return how many writes RocksDB has got while ten small groups were written */
+static uint64_t count_passed_on(struct fixture *f)
+{
+    const uint64_t before = rocksdb_get_latest_sequence_number(f->kv->db);
+    struct kv_overlay *overlay = kv_overlay_new(f->kv);
+    kv_overlay_put(overlay, span_text("small"), span_text("1"));
+    for (int i = 0; i < 10; i++)
+        assert_int_equal(kv_overlay_write(overlay, plain, &f->error), ERROR_OK);
+    kv_overlay_free(overlay);
+    return rocksdb_get_latest_sequence_number(f->kv->db) - before;
+}
+
+/* Goal: lagging merges hold up each group a little, and none for long.
+ * Method: count what reaches RocksDB before and after it has begun to slow writers down. */
+static void rows_gather_only_while_merges_keep_up(void **state)
+{
+    struct fixture *f = *state;
+    assert_int_equal(count_passed_on(f), 0);
+    fill_first_level(f);
+    assert_int_equal(count_passed_on(f), 9);
+}
+
 static void *flush(void *context)
 {
     struct fixture *f = context;
@@ -636,6 +659,7 @@ int main(int count, char **arguments)
         KV_TEST(walk_into_damaged_table_fails),
         KV_TEST(each_store_has_its_threads),
         cmocka_unit_test_setup_teardown(large_group_is_taken_while_merges_lag, merge_nothing, merge_again),
+        cmocka_unit_test_setup_teardown(rows_gather_only_while_merges_keep_up, merge_nothing, merge_again),
         cmocka_unit_test_setup_teardown(flush_waits_for_no_merge, merge_nothing, merge_again),
         KV_TEST(flush_and_reads_run_beside_writes),
         KV_TEST(there_is_no_info_log),

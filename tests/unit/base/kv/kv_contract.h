@@ -284,7 +284,7 @@ struct model {
 static void assert_model(struct kv_overlay *overlay, const struct model *model, unsigned from, unsigned to,
                          bool backwards)
 {
-    char first[8], limit[8], expected[8], text[16];
+    char first[8], limit[8], expected[16], text[16];
     struct span key, value;
     struct error error;
     snprintf(first, sizeof(first), "k%02u", from);

@@ -10,7 +10,8 @@ from tiers import ROOT
 PASSED = ROOT / "build/gate-passed"  # holds the commit, for tools/release
 MARKS = ROOT / "build/gate"
 DOCUMENT = re.compile(r"(?!docs/runbooks/quorum-loss\.md).*\.md$")  # that runbook is compiled into the console
-READS_DOCUMENTS = re.compile(r"""["}]/?docs\b|\.md"|curl_with_token|tools/(package|image)""")
+READS_ANY_DOCUMENT = re.compile(r"""[*}\\]\.md|["/]docs"(?! /)|tools/(package|image)""")  # by a pattern, a variable, the folder or a package
+DOCUMENT_NAME = re.compile(r"[\w-]+\.md\b")
 TEST = re.compile(r"tests/e2e/(.*/)?test_\w+\.py$")
 READS_TESTS = re.compile(r"""["}]/?tests("|/e2e)|["/]tools/test["']""")  # as a path, and not in a sentence
 IMPORT = re.compile(r"^ *(?:from ([\w.]+) )?import (\w+)", re.M)
@@ -38,8 +39,15 @@ def list_inputs(job: Job, files: dict[str, str]) -> list[str]:
     name = job.name.removeprefix("tsan/").replace("/secure_", "/").partition(":")[0]
     programs = [path for suffix in ("c", "py") if (path := ROOT / f"tests/{name}.{suffix}").exists()]
     own = {str(path.relative_to(ROOT)): path.read_text() for program in programs for path in list_sources(program)}
-    unread = [kind for kind, reads in ((DOCUMENT, READS_DOCUMENTS), (TEST, READS_TESTS)) if not any(map(reads.search, own.values()))]
-    return [line for path, line in files.items() if path in own or not any(kind.match(path) for kind in unread)]
+    text = "\n".join(own.values()).replace("curl_with_token", "security.md")
+    pages, reads_any, reads_tests = set(DOCUMENT_NAME.findall(text)), READS_ANY_DOCUMENT.search(text), READS_TESTS.search(text)
+
+    def is_read(path: str) -> bool:
+        if DOCUMENT.match(path):
+            return bool(reads_any) or path.rpartition("/")[2] in pages
+        return path in own or bool(reads_tests) or not TEST.match(path)
+
+    return [line for path, line in files.items() if is_read(path)]
 
 
 class Record:

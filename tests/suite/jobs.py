@@ -16,6 +16,7 @@ sys.path.append(str(ROOT / "tests/e2e"))
 from support import settings  # noqa: E402
 
 DEADLINE_FACTOR, DEADLINE_S_MIN = 8, 600  # only a hang takes so much longer than usual
+STARVED_FACTOR = 10  # on the deadline of a job that gives way, by the clock: it only ends one that is stuck without computing
 CLEAN_UP_S = 60  # for an end-to-end program to stop its processes and print their logs
 SLOTS_PER_CORE = 6
 BUSY_FACTOR = 2  # on the slots of a short job that hardly waits
@@ -82,7 +83,8 @@ def deadline_s(row: Row) -> int:
 
 def schedule_job(job: Job, row: Row, slots: int) -> Job:
     """Long jobs start first. The short unit tests come late, when no waiting test is left to share a processor with.
-    Jobs that run alone come last, so that most failures show early. Jobs that only compute give way to those that run in real time."""
+    Jobs that run alone come last, so that most failures show early. Jobs that only compute give way to those that run in real time,
+    so their deadline counts processor time."""
     is_alone = "alone" in row.marks
     timing = {"COST": 0 if is_alone else row.seconds, "TIMEOUT": deadline_s(row) + CLEAN_UP_S, "RUN_SERIAL": is_alone,
               "PROCESSORS": slots * BUSY_FACTOR if row.program.startswith("unit/") and row.seconds < 10 else slots}
@@ -92,7 +94,10 @@ def schedule_job(job: Job, row: Row, slots: int) -> Job:
     command = job.command
     if row.program.startswith("unit/fsm/") and can_mount_tmp():  # they test rules, and would spend most of their time on syncs
         command = OWN_TMP + [os.path.relpath(program, ROOT) for program in command]
-    command = ["nice"] * row.program.startswith(COMPUTING) + NETWORK * is_isolated + command
+    command = NETWORK * is_isolated + command
+    if row.program.startswith(COMPUTING):
+        command = ["nice", "prlimit", f"--cpu={deadline_s(row)}", *command]
+        timing["TIMEOUT"] = STARVED_FACTOR * deadline_s(row)
     return job._replace(command=command, properties={**job.properties, **timing})
 
 

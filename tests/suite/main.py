@@ -88,7 +88,8 @@ def report_left_out(left_out: list[Row]) -> None:
 
 
 def run_parts(name: str, run: Run, whole: Plan, base: str, seed: int, record: gate.Record | None, times: list[str]) -> Counts:
-    """The checks and the generated references come first, and a failure there ends the run. A run of named tests is one part."""
+    """The checks, the generated references and the comparison of speed come first. A failure there ends the run, since its fix would
+    reopen every job of the gate. A run of named tests is one part."""
     def run_rows(part: str, rows: list[Row], more: list[Job]) -> Counts:
         return run_jobs(part, plan.make_jobs(run, whole._replace(chosen=rows), base, seed) + more, record)
 
@@ -103,11 +104,19 @@ def run_parts(name: str, run: Run, whole: Plan, base: str, seed: int, record: ga
             if results[-1].failed:
                 print(f"== nothing else was run, because the {part} failed. tools/regenerate formats the source and rewrites the references")
                 return add_counts(*results)
+    speed = [row for row in whole.chosen if row.tier == "speed" and len(run.tiers) > 1 and not run.only]
+    if speed:
+        with timed("speed", times):
+            plan.build_for(run, speed)
+            results.append(run_rows("speed", speed, []))
+        if results[-1].failed:
+            print("== nothing else was run, because the comparison of speed failed")
+            return add_counts(*results)
     with readme_beside(run.has_readme, results, times):
         with timed("builds", times):
             plan.build_for(run, whole.chosen)
         with timed("tests", times):
-            rest = [row for row in whole.chosen if row not in checks + references]
+            rest = [row for row in whole.chosen if row not in checks + references + speed]
             results.append(run_rows(name, rest, plan.make_tsan_jobs(run, whole) if run.tsan else []))
     if run.choice == "budget":
         report_left_out(whole.left_out)

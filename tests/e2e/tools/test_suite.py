@@ -1,4 +1,6 @@
 """The suite loses no test, takes no failure for a pass, and keeps test programs apart."""
+import contextlib
+import io
 import os
 import pathlib
 import select
@@ -102,13 +104,39 @@ def test_gate_repeats_only_what_a_commit_concerns():
         assert run_gate("chaos") == names and not gate.PASSED.exists()
         names += ["e2e/test_page", "tidy/docs"]
         assert run_gate() == names[1:] and run_gate() == []
-        for path, repeated in (("docs/page.md", names[1:]), ("docs/runbooks/quorum-loss.md", names), ("fsm/fsm.c", names),
-                               ("tests/e2e/test_other.py", names[2:]), ("tests/e2e/support/harness.py", names),
+        for path, repeated in (("docs/page.md", names[1:]), ("docs/other.md", names[2:]), ("docs/runbooks/quorum-loss.md", names),
+                               ("fsm/fsm.c", names), ("tests/e2e/test_other.py", names[2:]), ("tests/e2e/support/harness.py", names),
                                ("tests/e2e/api/test_proxy.py", names[1:])):
             write(path)
             assert run_gate() == names and not gate.PASSED.exists(), "a change that isn't committed"
             head = commit()
             assert run_gate() == repeated and gate.PASSED.read_text().strip() == head, path
+
+
+def test_job_that_finds_its_documents_depends_on_all():
+    files = {path: path for path in ("docs/a.md", "docs/runbooks/b.md", "docs/security.md")}
+    with checkout():
+        for text, read in (('ROOT / "docs" / "a.md"', ["docs/a.md"]), ("curl_with_token(cluster)", ["docs/security.md"]),
+                           ('rglob("*.md")', [*files]), ('f"docs/runbooks/{name}.md"', [*files]), ('copy(ROOT / "docs")', [*files])):
+            write("tests/e2e/test_a.py", text)
+            assert gate.list_inputs(jobs.Job("e2e/test_a", [], {}), files) == read, text
+
+
+def test_gate_compares_speed_before_its_tests():
+    runs, _ = plan_jobs("--release")
+    assert [name for name, _ in runs] == ["checks", "references", "speed", "release"]
+    assert [job.name for job in runs[2][1]] == ["e2e/tools/test_speed"] and "e2e/tools/test_speed" not in by_name(runs[3:])
+
+
+def test_deadline_of_a_computing_job_counts_processor_time():
+    def run_job(script):
+        with mock.patch.object(jobs, "deadline_s", lambda _: 1), mock.patch.multiple(jobs, CLEAN_UP_S=0, STARVED_FACTOR=600):
+            job = jobs.schedule_job(jobs.Job("sim/a", ["sh", "-c", script], {}), tiers.parse_row("sim/a ordinary 1"), 1)
+        return jobs.has_passed(jobs.run_jobs([job], "deadline")["sim/a"])
+
+    with checkout(), contextlib.redirect_stdout(io.StringIO()):
+        assert run_job("sleep 2; echo 'ok - a'")
+        assert not run_job("while :; do :; done")
 
 
 def test_failure_shows_while_its_program_runs():

@@ -18,7 +18,8 @@ SMALL = "snapshot_entries: 256\ntrailing_entries: 64\n"
 class Load:
     """Four clients that each set a flag of their own, version by version, until told to stop; nothing acknowledged may be lost."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, pause_s=0):
+        self.pause_s = pause_s
         self.cluster, self.stop, self.written, self.errors = cluster, threading.Event(), {}, []
         for i in range(4):
             answer = cluster.wait_leader().ask("PUT", f"/v1/flags/load{i}/definition", {"type": "integer", "default": 0, "safe": 0})
@@ -28,7 +29,7 @@ class Load:
     def run(self, i):
         client, value = Client(self.cluster), 0
         try:
-            while not self.stop.is_set():
+            while not self.stop.wait(self.pause_s):
                 value += 1
                 answer = client.change("PUT", f"/v1/flags/load{i}", {"value": value, "reason": "load"}, start=i)
                 assert answer.status == 200, answer
@@ -226,4 +227,5 @@ def test_an_old_build_that_the_log_no_longer_reaches_ends_too():
         cluster.wait_equal()
 
 
-main(globals())
+if __name__ == "__main__":
+    main(globals())

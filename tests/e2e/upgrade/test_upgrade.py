@@ -6,6 +6,7 @@ version 2. The hosts ask all the time, also while nodes are replaced. The secure
 """
 import contextlib
 import fcntl
+import pathlib
 import re
 import subprocess
 from typing import Any
@@ -17,6 +18,7 @@ from support.network import free_port
 from support.released import last_released, releases
 from agent.test_edge_fleet import enrol
 from rollout.test_release import describe, run
+from upgrade.test_levels import Load
 
 
 class Story:
@@ -186,14 +188,17 @@ def test_rollouts_and_rollbacks_go_on_from_the_last_release() -> None:
     upgrade_under_way(releases()[-1].name)
 
 
+SERVICES = "web", "api", "jobs"
+
+
 class Fleet(contextlib.ExitStack):
-    """Three agents of a release for the workers `web` and `api`. Each worker records its start, and then passes a gate before it serves."""
+    """Three agents of a release, with a worker for each service. Each worker records its start, and then passes a gate before it serves."""
 
     def __init__(self, cluster: Cluster, release_of: str) -> None:
         super().__init__()
         self.cluster, self.release_of = cluster, release_of
         self.gate = self.enter_context(open(cluster.folder / "gate", "wb"))
-        self.ports = [{"web": free_port(), "api": free_port()} for _ in range(3)]
+        self.ports = [{name: free_port() for name in SERVICES} for _ in range(3)]
         self.hosts: list[edge.Host] = []
 
     def start(self) -> None:
@@ -231,8 +236,22 @@ class Fleet(contextlib.ExitStack):
     def starts(self, name: str) -> list[str]:
         return sorted((host.artifact(name) / "data/starts").read_text() for host in self.hosts)
 
+    def count_with_pool(self) -> int:
+        """How many hosts run a process that has the setting POOL."""
+        def has_pool(pid: int) -> bool:
+            with contextlib.suppress(OSError):
+                return b"POOL=5" in pathlib.Path(f"/proc/{pid}/environ").read_bytes().split(b"\0")
+            return False
+        return sum(any(map(has_pool, host.processes())) for host in self.hosts)
+
+    def stop_a_change_of_settings(self) -> None:
+        self.run_old("settings", "set", "jobs", "POOL=5", "--prove", "8s", "--wait", "1s", code=11)
+        wait_for("the first host's setting", self.count_with_pool)
+        self.run_old("fleet", "restarts", "stop", "jobs")
+        wait_for("the end of its turn", lambda: self.cluster.wait_leader().ask("GET", "/v1/restarts/jobs").json()["restarted"] == 1)
+
     def look(self) -> tuple[object, ...]:
-        return self.serves("web"), self.serves("api"), [sorted(host.processes()) for host in self.hosts]
+        return *map(self.serves, SERVICES), [sorted(host.processes()) for host in self.hosts]
 
     def catch_up(self, step: str) -> None:
         """Returns when each agent has followed an answer from after this step."""
@@ -241,13 +260,15 @@ class Fleet(contextlib.ExitStack):
 
 
 def upgrade_beside_workers(version: str) -> None:
-    """The canary of `web` waits for an approval. In the rollback of `api`, one host has arrived, one is starting, and one awaits its turn."""
+    """The canary of `web` waits for an approval. In the rollback of `api`, one host has arrived, one is starting, and one awaits its turn.
+    A change of the settings of `jobs` was stopped after its first host. Four clients make changes all the time."""
     cluster = Cluster(3, secure=True)
     for node in cluster.nodes:
         node.program = str(last_released(version=version))
     with cluster, Fleet(cluster, version) as fleet:
         fleet.start()
-        in_parallel(2, lambda i: fleet.release(("web", "api")[i], "1", "--wait"))
+        in_parallel(3, lambda i: fleet.release(SERVICES[i], "1", "--wait"))
+        fleet.stop_a_change_of_settings()
         fleet.release("api", "2", "--wait")
         (plan := cluster.folder / "plan.yaml").write_text("guard: {approve_after: [canary]}\n")
         fleet.release("web", "2", "-f", str(plan), code=11)
@@ -260,18 +281,26 @@ def upgrade_beside_workers(version: str) -> None:
 
         def check(step: str) -> None:
             fleet.catch_up(step)
+            load.goes_on()
             assert edge.steady(lambda: fleet.look() == before), (step, before, fleet.look())
 
-        leader = cluster.wait_leader()
-        for node in sorted(cluster.nodes, key=lambda each: each is leader):
-            upgrade(node)
-            check(f"NEW_NODE_{node.number}")
-        waiting = fleet.hosts[fleet.serves("api").index("2")]
-        assert waiting.stop() == 0
-        waiting.start()
-        check("NEW_AGENT")
-        raise_level(cluster)
-        check("NEW_LEVEL")
+        with Load(cluster, pause_s=0.3) as load:
+            leader = cluster.wait_leader()
+            for node in sorted(cluster.nodes, key=lambda each: each is leader):
+                upgrade(node)
+                check(f"NEW_NODE_{node.number}")
+            waiting = fleet.hosts[fleet.serves("api").index("2")]
+            assert waiting.stop() == 0
+            waiting.start()
+            check("NEW_AGENT")
+            raise_level(cluster)
+            check("NEW_LEVEL")
+            cli(cli_env(cluster, AUTONOMY_TIMEOUT="30s"), "cluster", "upgrade", "rehearse")
+            run(cluster, "backup", "create")
+            run(cluster, "cluster", "upgrade", "migrate", "--yes")
+            check("NEW_SCHEMA")
+        load.check()
+        cluster.wait_equal()
 
         fleet.gate.close()
         run(cluster, "rollout", "undo", "api", "--version", "2", "--wait")
@@ -280,7 +309,10 @@ def upgrade_beside_workers(version: str) -> None:
         assert answer.status == 200, answer
         cli(cli_env(cluster), "wait", "plan", "web-2", timeout_s=3 * PATIENCE_S)
         assert fleet.serves("web") == "222"
-        assert (fleet.starts("web"), fleet.starts("api")) == (["12"] * 3, ["121"] * 3)
+        assert (fleet.starts("web"), fleet.starts("api"), fleet.starts("jobs")) == (["12"] * 3, ["121"] * 3, ["1", "1", "11"])
+        run(cluster, "fleet", "restarts", "resume", "jobs")
+        cli(cli_env(cluster), "wait", "restart", "jobs", timeout_s=3 * PATIENCE_S)
+        assert fleet.count_with_pool() == 3 and fleet.serves("jobs") == "111"
         cluster.wait_equal()
 
 

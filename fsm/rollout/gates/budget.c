@@ -320,9 +320,10 @@ enum stall budget_find_stall(const struct plan *plan, uint64_t now_ms)
 {
     const struct plan_budget *own = &plan->budget;
     const bool goes_back = plan_is_withdrawn(plan);
+    /* The retries of hosts that are down don't end a stall, or it would begin and end with each of them. */
+    const bool is_moving = budget_count_switching(plan) > 0 && plan->start.stop != STOP_HOSTS_DOWN;
     if (!budget_applies(plan) || own->is_paused || is_lifted(plan) ||
-        !(goes_back || plan_is_offering(plan)) || !budget_has_waiting(plan) || own->is_surveying ||
-        budget_count_switching(plan) > 0)
+        !(goes_back || plan_is_offering(plan)) || !budget_has_waiting(plan) || own->is_surveying || is_moving)
         return STALL_NONE;
     const uint64_t still_ms = amount_above(now_ms, own->changed_ms);
     if (own->doubted_ms != 0)

@@ -209,6 +209,13 @@ bool guard_has_passed_over(const struct seat *seat)
            !plan_phase_terminal(seat->plan->phase);
 }
 
+/* A host that has failed with settings may be up with them now. Its failure would stop the change until its try has been judged. */
+static bool awaits_verdict(const struct slots *slots, const struct seat *seat)
+{
+    return plan_orders_starts(seat->plan) && (start_has_order(slots->seats, seat) ||
+                                              evidence_is_unrated(slots->seats->row, slots->apply->time_ms));
+}
+
 void guard_pass_over_host(const struct slots *slots, struct seat *seat)
 {
     const struct seats *seats = slots->seats;
@@ -221,10 +228,10 @@ void guard_pass_over_host(const struct slots *slots, struct seat *seat)
         seat->changed = true;
     }
     if (guard_has_passed_over(seat)) {
-        const bool is_back = has_answered(seats, plan) &&
-                             standing_last(&seats->host, seats->row) == STANDING_UP &&
-                             (seat->node.state != NODE_FAILED ||
-                              (seat_has_arrived(seats, seat) && !start_host_stays_sick(seat)));
+        const bool is_back =
+            has_answered(seats, plan) && standing_last(&seats->host, seats->row) == STANDING_UP &&
+            (seat->node.state != NODE_FAILED ||
+             (seat_has_arrived(seats, seat) && !start_host_stays_sick(seat) && !awaits_verdict(slots, seat)));
         seat->node.budget.passed_over_ms = is_back ? 0 : seat->node.budget.passed_over_ms;
         seat->changed |= is_back;
     } else if ((is_absent_canary(slots, seat) || has_stayed_sick(seats, seat)) && seat->there) {

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/record/record.h"
 
 /* Fuzzed by: state */
@@ -78,7 +79,10 @@ static void count_slot(struct apply *apply, struct plan *plan, const struct plan
 
 void slot_set(struct apply *apply, struct plan *plan, struct plan_node *node, enum slot slot)
 {
-    if (slot != SLOT_AWAY || node->budget.slot != SLOT_NONE)
+    /* A host that has been passed over keeps trying both revisions. That is no progress, and must not hide a stall. */
+    const bool is_retry = plan_orders_starts(plan) && node->state == NODE_FAILED &&
+                          node->stage == PLAN_STAGE_NONE && slot != SLOT_NONE;
+    if (!is_retry && (slot != SLOT_AWAY || node->budget.slot != SLOT_NONE))
         plan->budget.changed_ms = apply->time_ms;
     count_slot(apply, plan, node, false);
     node->budget.slot = slot;

@@ -98,9 +98,10 @@ static enum unit_state end_return(struct unit_core *self, const struct unit_even
     struct journal *journal = &self->journal;
     report_outcome(self, journal->next_offer, journal->detail);
     if (!journal->failed)
-        journal->detail[0] = '\0';                                          /* it was no offer */
-    const bool has_served = journal->goes_back && self->loaded.is_readable; /* else that was only a guess */
-    const bool may_retry = !journal->now.version[0] || (!has_served && !may_have_restored(self));
+        journal->detail[0] = '\0'; /* it was no offer */
+    /* A rollback's destination isn't tried again once it has failed to start. Without its manifest, that is only a guess. */
+    const bool has_failed_back = journal->goes_back && self->loaded.is_readable && self->was_applied;
+    const bool may_retry = !journal->now.version[0] || (!has_failed_back && !may_have_restored(self));
     if (journal->next_offer[0])
         retry_note_outcome(self, may_retry);
     else if (self->offer.name[0] &&

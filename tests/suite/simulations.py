@@ -63,6 +63,8 @@ PINNED_WITH_SETTINGS = {
     "two_harmed_hosts_get_a_fix": "sim-whole --scenario sick-day --minutes 1 --seeds 2027012828..2027012828",
     "new_leader_has_an_old_reading": "sim-whole --scenario bad-day --minutes 2 --seeds 2027013096..2027013096",
     "host_stays_out_through_a_raise": "sim-whole --scenario bad-day --minutes 2 --seeds 2027013452..2027013452",
+    "retries_hide_a_stall": "sim-whole --scenario sick-day --minutes 1 --seeds 2027011000034..2027011000034",
+    "rollback_fails_to_stop_a_worker": "sim-whole --scenario sick-day --minutes 1 --seeds 2027011000117..2027011000117",
     "harm_shows_as_a_restart_ends": "sim-whole --scenario sick-day --minutes 1 --seeds 2027016524..2027016524",
     "tries_of_settings_hide_a_stall": "sim-whole --scenario sick-day --minutes 1 --seeds 81..81",
 }

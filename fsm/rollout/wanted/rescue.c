@@ -32,6 +32,12 @@ static bool has_served_since(const struct wanted_host *is, const char *version, 
     return false;
 }
 
+static bool is_destination(const struct seats *seats, const char *version)
+{
+    return seats->row != NULL && seats->row->action == HOST_REVERT &&
+           version_same(seats->row->version, version);
+}
+
 /* An outage after a completed change must not start a version that nobody has ordered. @param its_plan  NULL: it is older than all */
 static bool is_forgotten(const struct seats *seats, const struct wanted_plan *its_plan, const char *version)
 {
@@ -42,7 +48,8 @@ static bool is_forgotten(const struct seats *seats, const struct wanted_plan *it
             (newer->phase == PLAN_COMPLETED ? newer->ended_ms < down_ms
                                             : seat_of(seats, newer)->plan->guard.has_completed &&
                                                   (seat_of(seats, newer)->plan->level < LEVEL_8 ||
-                                                   !has_served_since(&seats->is, version, newer->version))))
+                                                   !(is_destination(seats, version) ||
+                                                     has_served_since(&seats->is, version, newer->version)))))
             return true;
     if (its_plan == NULL || !wanted_taken_back(its_plan))
         return false;

@@ -502,7 +502,11 @@ static bool follow_running(struct change *self, bool is_undo, const char *deed)
         (!is_undo && overrides_more(&self->restart, &running.request)))
         return false;
     self->number = self->history.notes[0].number;
-    self->deed = deed;
+    self->deed =
+        running.phase == RESTART_STOPPED
+            ? arena_printf(apply->arena,
+                           "%s. Its change has stopped, and repeating the command doesn't resume it", deed)
+            : deed;
     answer_with(self, &running);
     return true;
 }

@@ -197,7 +197,9 @@ static enum cli_exit change_all(struct errand *self)
     for (size_t i = 0; i < count && exit == CLI_DONE; i++) {
         exit = change_one(self, i);
         if (exit != CLI_DONE && i + 1 < count)
-            hint_say(self->cli, "the change for %s wasn't begun; repeating the command finishes it",
+            hint_say(self->cli,
+                     "the change for %s wasn't begun; repeat the command once this one has completed, or was "
+                     "taken back",
                      member_text(self->cli, json_array_get(self->targets, i + 1), "artifact"));
     }
     for (size_t i = 0; i < count && exit == CLI_DONE; i++)

@@ -1,4 +1,4 @@
-/* Bounds the memory that one loop spends on unfinished requests, and on clients that haven't proven who they are.
+/* Bounds the memory that one loop spends on unfinished requests, on large answers that are unread, and on clients that haven't proven who they are.
  *
  * Heavy and light holders are each sure of half of it. When it is used up, the oldest of those that have more gives way. So a few large
  * requests can't push out a small one, and many idle strangers can't push out an upload.

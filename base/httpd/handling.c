@@ -58,7 +58,7 @@ enum verdict handling_take_verdict(struct handling *self)
 size_t handling_count_held(const struct handling *self, size_t buffered_bytes)
 {
     return self->request.is_proven && self->is_whole
-               ? 0
+               ? self->request.unsent_bytes
                : REQUEST_BYTES + buffered_bytes + self->request.held_bytes;
 }
 

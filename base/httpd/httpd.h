@@ -15,7 +15,7 @@
  *   (1) every on_head has one on_done, and every accepted on_open one on_close;
  *   (2) a paused request stays as it is, and its socket open, until httpd_resume(), even if the client has gone;
  *   (3) a request reaches on_whole without a fault only if it can be read in one way;
- *   (4) unfinished requests, and all that unproven clients hold, stay within budget_bytes. Paused requests are the owner's to bound.
+ *   (4) unfinished requests, unsent_bytes, and all that unproven clients hold stay within budget_bytes. Paused requests are the owner's to bound.
  *
  * Threads: each connection stays on one of the server's threads, where all its handlers run. A handler that blocks holds up the
  * other connections of that thread. */
@@ -53,8 +53,9 @@ struct httpd_request {
     void *owner;             /* for the owner's use */
 
     /* For budget_bytes. The owner sets them in its handlers. */
-    bool is_proven;    /* the client has shown who it is, which also vouches for its connection */
-    size_t held_bytes; /* that the owner keeps for this request */
+    bool is_proven;      /* the client has shown who it is, which also vouches for its connection */
+    size_t held_bytes;   /* that the owner keeps for this request */
+    size_t unsent_bytes; /* of an answer that may be cut: they count even for a proven client */
 };
 
 /** The first value of a header, without the blanks around it; NULL if there is none. Any thread. */

@@ -1,13 +1,17 @@
 #include "node/http/allowance.h"
 
+#include <string.h>
 #include <unistd.h>
 
+#include "base/amount.h"
+#include "base/httpd/budget.h"
 #include "node/http/problem.h"
 #include "node/http/router.h"
 #include "node/http/server.h"
 
 #define MEMORY_SHARE     8u
 #define BODY_COPIES      4u                  /* as it came, as JSON, as a struct, and the node's own */
+#define ANSWERS_MIN      4u                  /* in each thread */
 #define CONNECTION_BYTES ((size_t)64 * 1024) /* with TLS and HTTP/2 */
 
 void allowance_init(struct allowance *self, const struct http_options *options)
@@ -21,6 +25,7 @@ void allowance_init(struct allowance *self, const struct http_options *options)
     *self = (struct allowance){.budget_bytes = each_bytes > least_bytes ? each_bytes : least_bytes,
                                .body_bytes_max = options->body_bytes_max,
                                .waiting_bytes_max = share_bytes / 2};
+    self->answer_bytes_max = self->budget_bytes / options->threads / ANSWERS_MIN;
 }
 
 uint32_t allowance_for_body(const struct allowance *self, const struct request *request)
@@ -33,6 +38,16 @@ static size_t count_held_bytes(const struct request *request)
 {
     return sizeof *request + request->arena.used + request->decoded.used + request->body.length +
            request->answer.raw.capacity;
+}
+
+/* A read can be repeated. The outcome of a change, and a host's orders, must arrive. */
+static size_t count_unsent_bytes(const struct allowance *self, const struct request *request)
+{
+    const struct answer *answer = &request->answer;
+    const bool may_be_cut = answer->ready && answer->raw.capacity > BUDGET_LIGHT_BYTES_MAX &&
+                            answer->stream == NULL && strcmp(request->http->method, "GET") == 0 &&
+                            !request_is_host_poll(request);
+    return may_be_cut ? amount_min(answer->raw.capacity, self->answer_bytes_max) : 0;
 }
 
 bool allowance_begin_wait(struct allowance *self, struct request *request)
@@ -59,4 +74,5 @@ void allowance_update(struct allowance *self, struct request *request)
     if (request->stranger && request->answer.ready)
         request_drop_body(request);
     request->http->held_bytes = count_held_bytes(request);
+    request->http->unsent_bytes = count_unsent_bytes(self, request);
 }

@@ -1,4 +1,4 @@
-/* How much memory requests may hold before they are whole and proven.
+/* How much memory requests may hold before they are whole and proven, and while a large answer waits for its reader.
  *
  * base/httpd keeps them within its budget by cutting the oldest. It can't cut one that waits for the node, so strangers' requests
  * wait only while they fit into a second, smaller sum.
@@ -13,7 +13,8 @@ struct http_options;
 struct request;
 
 struct allowance {
-    size_t budget_bytes; /* of each listener */
+    size_t budget_bytes;     /* of each listener */
+    size_t answer_bytes_max; /* that one answer is charged, so that a few of any size always fit */
     uint32_t body_bytes_max;
     size_t waiting_bytes_max;
     _Atomic size_t waiting_bytes;

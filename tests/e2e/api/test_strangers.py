@@ -13,7 +13,7 @@ import ssl
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from support.harness import PATIENCE_S, Cluster, Node, cli, cli_env, main
+from support.harness import PATIENCE_S, Cluster, Node, cli, cli_env, main, wait_for
 from api.test_http2 import CONTINUATION, DATA, END_HEADERS, END_STREAM, HEADERS, SETTINGS, field, frame, get, number_streams, repeat_field
 
 CAP_BYTES = 384 << 20
@@ -122,6 +122,35 @@ def test_floods_by_http1() -> None:
 
 def test_floods_by_http2() -> None:
     withstand(FLOODS_2)
+
+
+def count_cut(node: Node) -> int:
+    return int(re.findall(rb"^autonomy_http_connections_cut_total (\d+)", node.ask("GET", "/metrics").body, re.M)[0])
+
+
+def test_large_answers_that_nobody_reads() -> None:
+    """Without security, every client counts as proven. Each flood asks for 600 MB."""
+    path = "/v1/flags?limit=1000"
+    head = b"\x82\x86" + field(":authority", "127.0.0.1") + field(":path", path)
+    by_http2 = PREFACE + NO_WINDOW + b"".join(frame(HEADERS, END_HEADERS | END_STREAM, i, head) for i in number_streams(20))
+    with Cluster(1, "memory_bytes: 384MiB\n") as cluster:
+        node = cluster.nodes[0]
+        for number in range(200):
+            definition = {"type": "string", "default": "x" * 4000, "safe": "y" * 4000, "reason": "r"}
+            assert node.ask("PUT", f"/v1/flags/f{number}/definition", definition).status in (200, 201)
+        page = node.ask("GET", path).body
+        assert len(page) > 1500000
+        for count, text in (400, f"GET {path} HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n".encode()), (20, by_http2):
+            with contextlib.ExitStack() as stack:
+                enough = count_cut(node) + 300
+                for number in range(count):
+                    client = stack.enter_context(socket.socket())
+                    client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 2048)
+                    client.connect(("127.0.0.1", node.port))
+                    client.sendall(text)
+                    assert number % 10 or node.ask("GET", path).body == page, "a client that reads gets its answer"
+                wait_for("most answers to be cut", lambda enough=enough: count_cut(node) >= enough)
+                assert read_peak_mib(node) << 20 < CAP_BYTES
 
 
 def test_open_routes_take_only_small_bodies() -> None:

@@ -80,7 +80,7 @@ MAY_INCLUDE = {
 
 # A library's headers, and the only files that may include them. A star also matches slashes.
 OWNERS = {
-    r"rocksdb/.*": ["base/kv/kv.c", "base/kv/kv_options.?", "base/kv/kv_purge.c"],
+    r"rocksdb/.*": ["base/kv/kv.c", "base/kv/kv_internal.h", "base/kv/kv_options.?", "base/kv/kv_purge.c"],
     r"msgpack.*": ["base/schema/*.c"],
     r"jansson\.h": ["base/schema/*.c", "base/document/*.c", "base/crypto/jwt*.c", "base/net/refusal.c", "base/evaluation/*", "fsm/*view.c",
                     "fsm/flags/safe_value.c", "base/switch_reach.c", "node/probe/*",
@@ -96,7 +96,7 @@ OWNERS = {
     r"archive(_entry)?\.h|base/archive/tarball_internal\.h": ["base/archive/tarball*"],
     r"nghttp2/.*": ["base/httpd/http2.c", "tools/load/grpc.c"],
     r"gnutls/.*": ["base/hash.c", "base/crypto/*.c", "tools/load/channel.c"],
-    r"pthread\.h|threads\.h": ["base/*.c", "base/httpd/loop.h", "base/process/thread.h", "fsm/moment.c", "node/*.c", "node/http/*", "agent/*", "chaos/calls/slow_calls.c", "chaos/sim/whole/fake_*"],
+    r"pthread\.h|threads\.h": ["base/*.c", "base/httpd/loop.h", "base/kv/kv_internal.h", "base/process/thread.h", "fsm/moment.c", "node/*.c", "node/http/*", "agent/*", "chaos/calls/slow_calls.c", "chaos/sim/whole/fake_*"],
 }
 
 # What judges a worker's health, and the only files of fsm/ and node/ that may use it. Views ask fsm/attention/serving.h instead.

@@ -51,7 +51,7 @@ rocksdb_readoptions_t *kv_read_options(const struct kv *self);
 
 /** Writes the rows as one batch. */
 enum error_code kv_write_rows(struct kv *self, struct kv_rows *rows, struct kv_size size,
-                              struct kv_write_options wanted, struct error *error) MUST_USE;
+                              struct kv_write_options options, struct error *error) MUST_USE;
 /** Hands the pending rows to RocksDB, or keeps them all. Needs the write lock. @return RocksDB's error text, or NULL */
 char *kv_write_pending(struct kv *self);
 

@@ -138,16 +138,16 @@ static void end_write(struct kv *self)
     pthread_rwlock_unlock(&self->use);
 }
 
-enum error_code kv_write(struct kv *self, struct kv_batch *batch, struct kv_write_options wanted,
+enum error_code kv_write(struct kv *self, struct kv_batch *batch, struct kv_write_options options,
                          struct error *error)
 {
-    CHECK(!wanted.sync || self->wal, "a synced write to %s, which keeps no write-ahead log", self->folder);
+    CHECK(!options.sync || self->wal, "a synced write to %s, which keeps no write-ahead log", self->folder);
     CHECK(!batch->deletes_range || self->wal, "a range is deleted in %s, whose readers ignore deleted ranges",
           self->folder);
     enum error_code code = begin_write(self, error);
     if (code == ERROR_OK)
         code = note_result(
-            self, self->wal ? write_to_database(self, batch, wanted.sync) : write_after_pending(self, batch),
+            self, self->wal ? write_to_database(self, batch, options.sync) : write_after_pending(self, batch),
             error);
     end_write(self);
     return code;
@@ -179,13 +179,13 @@ static char *add_to_pending(struct kv *self, struct kv_rows *rows, struct kv_siz
 }
 
 enum error_code kv_write_rows(struct kv *self, struct kv_rows *rows, struct kv_size size,
-                              struct kv_write_options wanted, struct error *error)
+                              struct kv_write_options options, struct error *error)
 {
     enum error_code code;
-    if (wanted.sync || !kv_pending_can_take(self->pending, size)) {
+    if (options.sync || !kv_pending_can_take(self->pending, size)) {
         struct kv_batch *batch = kv_batch_new();
         fill_batch(batch, rows);
-        code = kv_write(self, batch, wanted, error);
+        code = kv_write(self, batch, options, error);
         kv_batch_free(batch);
         return code;
     }

@@ -89,6 +89,7 @@ def test_a_node_that_has_missed_a_reset_vouches_for_no_host():
         for node in others:
             node.kill()
         late.start()
+        wait_for("the late node to listen", late.status)
         enter(browser, late, f"switch/{SWITCH}")
         wait_for("both hosts at that node",
                  lambda: late.ask("GET", f"/v1/kill-switches/{SWITCH}/reach").json().get("hosts") == 2)

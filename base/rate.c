@@ -13,9 +13,10 @@ struct rate_counts rate_measure(struct rate_meter *self, uint64_t process, struc
 {
     const struct rate_mark now = {now_ms, totals.errors, totals.requests};
     if (!self->has_begun || process != self->process) {
-        const bool is_new = self->has_begun || (totals.ms != 0 && totals.ms <= YOUNG_MS);
-        const struct rate_mark start = {.at_ms = amount_above(now_ms, totals.ms)},
-                               first = is_new ? start : now;
+        const struct rate_mark start = {.at_ms = amount_above(now_ms, totals.ms)};
+        const bool is_new = (self->has_begun && start.at_ms >= self->newer.at_ms) ||
+                            (totals.ms != 0 && totals.ms <= YOUNG_MS);
+        const struct rate_mark first = is_new ? start : now;
         *self = (struct rate_meter){true, process, first, first};
     }
     if (totals.requests < self->newer.requests || totals.errors < self->newer.errors)

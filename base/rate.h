@@ -27,7 +27,7 @@ struct rate_meter {
     } older, newer;
 };
 
-/** Totals count as a window only if the process is young, or the meter has seen it replace another.
+/** Totals count as a window only if the process is young, or has started while the meter watched another.
  * @param process  differs for each worker process
  * @return the window that ends now */
 struct rate_counts rate_measure(struct rate_meter *self, uint64_t process, struct rate_counts totals,

@@ -75,6 +75,10 @@ static void totals_of_an_old_process_are_no_window(void **state)
     assert_int_equal(window.requests, 200);
     assert_int_equal(window.ms, 2000);
 
+    (void)rate_measure(&meter, 0, (struct rate_counts){0}, now_ms); /* one look finds no worker */
+    assert_false(serve(1, 100, 0));
+    assert_int_equal(window.requests, 0);
+
     meter = (struct rate_meter){0};
     start_worker();
     assert_true(serve(1, 20, 20));

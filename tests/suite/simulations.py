@@ -65,6 +65,8 @@ PINNED_WITH_SETTINGS = {
     "host_stays_out_through_a_raise": "sim-whole --scenario bad-day --minutes 2 --seeds 2027013452..2027013452",
     "retries_hide_a_stall": "sim-whole --scenario sick-day --minutes 1 --seeds 2027011000034..2027011000034",
     "rollback_fails_to_stop_a_worker": "sim-whole --scenario sick-day --minutes 1 --seeds 2027011000117..2027011000117",
+    "unprobed_host_waits_for_its_partner": "sim-whole --scenario sick-day --minutes 1 --seeds 2027011003130..2027011003130",
+    "old_errors_stay_out_of_the_window": "sim-whole --scenario sick-day --minutes 1 --seeds 17995440990001..17995440990001",
     "harm_shows_as_a_restart_ends": "sim-whole --scenario sick-day --minutes 1 --seeds 2027016524..2027016524",
     "tries_of_settings_hide_a_stall": "sim-whole --scenario sick-day --minutes 1 --seeds 81..81",
 }

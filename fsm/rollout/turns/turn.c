@@ -115,11 +115,19 @@ static struct turn judge_budget(const struct hearing *self)
     return blame_host(TURN_WAIT, culprit);
 }
 
+/* A worker that runs and can't be probed may be all that its group has. */
+static bool may_serve(const struct hearing *self)
+{
+    const struct host_artifact *row = self->request->row;
+    return self->standing <= self->rules->serving ||
+           (self->apply->level >= LEVEL_8 && row != NULL && row->told.facts.is_unprobed);
+}
+
 static struct turn judge_partners(const struct hearing *self)
 {
     const struct turn_request *request = self->request;
     const struct host *host = request->host;
-    if (request->grouping == NULL || self->standing > self->rules->serving)
+    if (request->grouping == NULL || !may_serve(self))
         return (struct turn){.verdict = TURN_GO};
     if (request->is_surveying && !self->rules->lasts)
         return (struct turn){.verdict = TURN_ASK_AGAIN};

@@ -184,7 +184,8 @@ static bool is_preparing(const struct slots *self)
 }
 
 /* A download or a check can take minutes, in which other hosts would keep a bad version. A serving host is safe without its slot,
- * because its lease depends on the room at that time. */
+ * because its lease depends on the room at that time. An agent that is refused then starts over, so a rollback's own host gives way
+ * only once: two slow ones would take the slot from each other forever. */
 static bool gives_way(const struct slots *self)
 {
     const struct seats *seats = self->seats;
@@ -193,7 +194,7 @@ static bool gives_way(const struct slots *self)
            budget_is_limited(seat->plan, seat->node.stage) &&
            (seat->node.budget.slot == SLOT_PREPARING ||
             (self->apply->time_ms >= seat->node.updated_ms + BUDGET_ANSWER_MS &&
-             delays_rollback(seat->plan)));
+             !seat->node.budget.has_given_way && delays_rollback(seat->plan)));
 }
 
 /* An operator or a deadline has let a plan continue past the host. */
@@ -350,6 +351,8 @@ static void move_slot(struct slots *self, enum slot to)
 {
     struct seat *seat = self->holder;
     if (seat->node.budget.slot != to) {
+        seat->node.budget.has_given_way |=
+            to == SLOT_PREPARING && plan_is_withdrawn(seat->plan) && self->apply->level >= LEVEL_8;
         slot_set(self->apply, seat->plan, &seat->node, to);
         plan_node_set_parked(seat->plan, &seat->node, to == SLOT_PARKED && seat->node.state == NODE_OFFERED);
         seat->changed = true;

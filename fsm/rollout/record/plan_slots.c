@@ -28,6 +28,7 @@ static const struct field node_fields[] = {
     ROW(node_budget, is_overdue, FIELD_BOOL, .level = ADDED_LATER),
     ROW(node_budget, awaits_turn, FIELD_BOOL, .level = LEVEL_8),
     ROW(node_budget, waited_ms, FIELD_U64, .level = LEVEL_8),
+    ROW(node_budget, has_given_way, FIELD_BOOL, .level = LEVEL_8),
 };
 const struct schema node_budget_schema = SCHEMA("node budget", struct node_budget, node_fields);
 

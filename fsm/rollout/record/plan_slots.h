@@ -51,6 +51,7 @@ struct node_budget {
     /* For a stage's deadline. Since level 8: */
     bool awaits_turn;
     uint64_t waited_ms; /* until when it last did; 0: it never has */
+    bool has_given_way; /* it has been SLOT_PREPARING in its plan's rollback */
 };
 
 /** What other plans and a restart take from one plan's budget. */

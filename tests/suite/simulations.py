@@ -67,6 +67,8 @@ PINNED_WITH_SETTINGS = {
     "rollback_fails_to_stop_a_worker": "sim-whole --scenario sick-day --minutes 1 --seeds 2027011000117..2027011000117",
     "unprobed_host_waits_for_its_partner": "sim-whole --scenario sick-day --minutes 1 --seeds 2027011003130..2027011003130",
     "old_errors_stay_out_of_the_window": "sim-whole --scenario sick-day --minutes 1 --seeds 17995440990001..17995440990001",
+    "empty_canary_stands_in_for_a_full_budget": "sim-whole --scenario sick-day --minutes 1 --seeds 17995440990371..17995440990371",
+    "slow_checks_take_turns_in_a_rollback": "sim-whole --scenario sick-day --minutes 1 --seeds 17995440990472..17995440990472",
     "harm_shows_as_a_restart_ends": "sim-whole --scenario sick-day --minutes 1 --seeds 2027016524..2027016524",
     "tries_of_settings_hide_a_stall": "sim-whole --scenario sick-day --minutes 1 --seeds 81..81",
 }

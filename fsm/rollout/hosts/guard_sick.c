@@ -57,11 +57,11 @@ static bool can_be_sick(const struct seats *seats)
     return !host_row_has_nothing(seats->row);
 }
 
-/* An empty host that is the canary only to spare the last one that serves may be a broken machine. */
+/* An empty host that is the canary only because no serving host may stop can be a broken machine. */
 static bool is_untested_machine(const struct seats *seats, const struct seat *seat)
 {
-    return seat->plan->level >= LEVEL_8 && seat->plan->budget.spared != NULL && seat->plan->current == 0 &&
-           seat->node.state == NODE_FAILED && host_row_has_nothing(seats->row);
+    return seat->plan->level >= LEVEL_8 && seat->plan->current == 0 && seat->node.state == NODE_FAILED &&
+           host_row_has_nothing(seats->row) && budget_room(seat->plan, 0, CLAIM_SERVING) == 0;
 }
 
 /* If the earlier version serves again only with other settings, those that it had may have failed both. The same goes for settings

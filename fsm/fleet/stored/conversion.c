@@ -78,6 +78,22 @@ static void keep_ended(struct apply *apply, const struct restart *shown, struct 
     plan->updated_ms = shown->updated_ms;
 }
 
+static bool has_slot_in_release(struct apply *apply, const char *artifact, const char *host_id)
+{
+    const struct reader reader = apply_reader(apply);
+    const char *plan_ids[PLAN_STARTED_MAX];
+    const uint32_t count = plan_started(reader, artifact, apply->arena, PLAN_STARTED_MAX, plan_ids);
+    bool has_slot = false;
+    for (uint32_t i = 0; i < count && !has_slot; i++) {
+        struct plan plan;
+        struct plan_node node;
+        SCOPED_ARENA(one, PLAN_ARENA_BYTES);
+        has_slot = plan_read_alone(reader, plan_ids[i], &one, &plan) &&
+                   plan_node_read(reader, &plan, host_id, &one, &node) && node.budget.slot != SLOT_NONE;
+    }
+    return has_slot;
+}
+
 /* The hosts that a stopped restart has left down keep counting against the budget, until they serve. */
 static void keep_slots(struct apply *apply, const struct restart *shown, struct plan *plan)
 {
@@ -89,7 +105,9 @@ static void keep_slots(struct apply *apply, const struct restart *shown, struct 
         const struct host_artifact *row = host_artifact(&host, plan->artifact.name);
         const struct candidate who = candidate_host(plan, &host);
         if (standing_of(&host, row) != STANDING_DOWN || row->evidence.down_ms < shown->started_ms ||
-            row->offered_ms > shown->updated_ms || !plan_node_meet(apply, plan, &who, &node))
+            row->offered_ms > shown->updated_ms ||
+            has_slot_in_release(apply, plan->artifact.name, host.host_id) ||
+            !plan_node_meet(apply, plan, &who, &node))
             continue;
         slot_set(apply, plan, &node, SLOT_DOWN);
         plan_node_save(apply, plan, &node);

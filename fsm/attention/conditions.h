@@ -289,6 +289,7 @@ bool release_has_no_way_back(struct reader reader, const struct plan *plan, stru
 /** What came between a completed plan and its trouble. */
 struct later_change {
     const char *name; /* "a restart" or "a change of its settings"; NULL: nothing did */
+    const char *restart_id;
     bool
         has_met_trouble; /* its first host was failing already, which a monitor notices later than the host does */
 };
@@ -359,6 +360,9 @@ const char *restart_spell_blind_resume(struct reader reader, const struct restar
 /** Has no command if the suspect has brought no new settings, or if that would take back another change. */
 struct settings_undo settings_find_undo(struct view *view, const struct suspicion *suspicion,
                                         struct arena *arena);
+/** Adds that undo to the finding's remedies. @return false: there is none */
+bool settings_offer_undo(struct view *view, const struct suspicion *suspicion, struct arena *arena,
+                         struct finding *finding);
 struct settings_scope;
 /** Of the scope's newest change. */
 struct settings_undo settings_find_newest_undo(struct reader reader, const struct settings_scope *scope,

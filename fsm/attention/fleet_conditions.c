@@ -586,11 +586,7 @@ static void add_remedies(struct fleet_survey *self, struct trouble *trouble)
 {
     struct finding *finding = &trouble->finding;
     const char *stop = restart_spell_stop(self->view, &finding->suspicion, &self->arena);
-    finding->undo_settings = settings_find_undo(self->view, &finding->suspicion, &self->arena);
-    if (finding->undo_settings.command != NULL)
-        finding->remedies[finding->remedy_count++] =
-            arena_printf(&self->arena, SETTINGS_UNDO_PURPOSE ": %s", finding->undo_settings.command);
-    else if (stop != NULL)
+    if (!settings_offer_undo(self->view, &finding->suspicion, &self->arena, finding) && stop != NULL)
         finding->remedies[finding->remedy_count++] =
             arena_printf(&self->arena, RESTART_STOP_PURPOSE ": %s", stop);
     if (trouble->remedies.release != NULL)

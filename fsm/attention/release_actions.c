@@ -34,6 +34,7 @@ struct restart_search {
     struct view *view;
     const struct plan *plan;
     uint64_t since_ms; /* of the trouble */
+    struct arena *arena;
     struct later_change found;
 };
 
@@ -45,6 +46,7 @@ static void consider_restart(struct restart_search *self, const struct restart *
         started_ms <= self->since_ms && self->since_ms <= started_ms + SUSPECT_BEFORE_MS &&
         budget_meets_labels(self->plan, restart->request.labels, restart->request.label_count)) {
         self->found.name = restart->request.revision != NULL ? "a change of its settings" : "a restart";
+        self->found.restart_id = arena_printf(self->arena, "%s", restart->restart_id);
         self->found.has_met_trouble = restart->has_met_trouble;
     }
 }
@@ -65,7 +67,7 @@ static bool consider_scope(void *context, struct span key, struct span value)
 struct later_change release_find_later_change(struct view *view, const struct plan *plan, uint64_t since_ms,
                                               struct arena *arena)
 {
-    struct restart_search search = {.view = view, .plan = plan, .since_ms = since_ms};
+    struct restart_search search = {.view = view, .plan = plan, .since_ms = since_ms, .arena = arena};
     if (plan->phase != PLAN_COMPLETED || since_ms <= plan->ended_ms)
         return search.found;
     const struct restarts found = restart_read_all(view_reader(view), plan->artifact.name, arena);

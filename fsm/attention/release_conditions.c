@@ -299,6 +299,9 @@ static bool find_regression(struct release *self)
     found->names = later.name != NULL ? later.name : "its release";
     if (is_released && regression->wall_ms < plan->ended_ms + SUSPECT_BEFORE_MS && !follows_rollback(self))
         release_offer_undo(self->view, self->plan, self->arena, &self->found);
+    settings_offer_undo(self->view,
+                        &(struct suspicion){.restart = plan->artifact.name, .restart_id = later.restart_id},
+                        self->arena, found);
     return true;
 }
 

@@ -18,6 +18,18 @@ struct scope_walk {
 };
 
 /* With the number, a second responder can't take back the fix that the first has made meanwhile. */
+static struct settings_undo spell_undo(const struct settings_scope *scope, uint64_t number,
+                                       struct arena *arena)
+{
+    return (struct settings_undo){
+        .command = arena_printf(arena, "autonomy settings undo %s --revision %" PRIu64 " --reason REASON",
+                                settings_spell(scope, arena), number),
+        .artifact = scope->artifact,
+        .labels = scope->labels,
+        .label_count = scope->label_count,
+        .revision = number};
+}
+
 struct settings_undo settings_find_newest_undo(struct reader reader, const struct settings_scope *scope,
                                                struct arena *arena)
 {
@@ -29,13 +41,7 @@ struct settings_undo settings_find_newest_undo(struct reader reader, const struc
     const uint64_t number = history.count == 0                     ? 0
                             : settings_is_undoing(scope, &history) ? undone->undoes
                                                                    : undone->number;
-    return (struct settings_undo){
-        .command = arena_printf(arena, "autonomy settings undo %s --revision %" PRIu64 " --reason REASON",
-                                settings_spell(scope, arena), number),
-        .artifact = scope->artifact,
-        .labels = scope->labels,
-        .label_count = scope->label_count,
-        .revision = number};
+    return spell_undo(scope, number, arena);
 }
 
 /* No worker has ever run without them. */
@@ -45,11 +51,11 @@ static bool is_first_for_empty_scope(const struct restart *restart)
 }
 
 /* The newest revision was an undo, and was itself rolled back or given up. So the earlier settings are known not to work. */
-static bool has_undo_failed(struct reader reader, const struct settings_scope *scope, struct arena *arena)
+static bool has_undo_failed(const struct settings_history *history)
 {
-    const struct settings_history history = settings_read_history(reader, scope, arena);
-    return history.count > 0 && history.notes[0].undoes != 0 &&
-           (history.notes[0].outcome == REVISION_ROLLED_BACK || history.notes[0].outcome == REVISION_UNDONE);
+    const struct revision_note *newest = history->notes;
+    return newest->undoes != 0 &&
+           (newest->outcome == REVISION_ROLLED_BACK || newest->outcome == REVISION_UNDONE);
 }
 
 struct settings_undo settings_find_undo(struct view *view, const struct suspicion *suspicion,
@@ -64,10 +70,24 @@ struct settings_undo settings_find_undo(struct view *view, const struct suspicio
         return (struct settings_undo){0};
     const struct settings_scope scope = settings_read_scope(view_reader(view), request->artifact,
                                                             request->labels, request->label_count, arena);
-    const char *undone = scope.pending != NULL || scope.is_unsettled ? scope.pending : scope.completed;
-    return text_same(undone, request->revision) && !has_undo_failed(view_reader(view), &scope, arena)
-               ? settings_find_newest_undo(view_reader(view), &scope, arena)
-               : (struct settings_undo){0};
+    const struct settings_history history = settings_read_history(view_reader(view), &scope, arena);
+    const struct revision_note *note = settings_find_note(&history, request->revision);
+    const bool can_undo =
+        text_same(scope.pending, request->revision) ||
+        (text_same(scope.completed, request->revision) && !settings_is_undoing(&scope, &history) &&
+         settings_can_undo_completed(view_reader(view), &scope, arena));
+    return note != NULL && can_undo && !has_undo_failed(&history) ? spell_undo(&scope, note->number, arena)
+                                                                  : (struct settings_undo){0};
+}
+
+bool settings_offer_undo(struct view *view, const struct suspicion *suspicion, struct arena *arena,
+                         struct finding *finding)
+{
+    finding->undo_settings = settings_find_undo(view, suspicion, arena);
+    if (finding->undo_settings.command != NULL)
+        finding->remedies[finding->remedy_count++] =
+            arena_printf(arena, SETTINGS_UNDO_PURPOSE ": %s", finding->undo_settings.command);
+    return finding->undo_settings.command != NULL;
 }
 
 static struct finding begin_finding(struct reader reader, const struct settings_scope *scope,
@@ -190,7 +210,11 @@ static void advise_on_stop(const struct scope_walk *walk, const struct settings_
             settings_spell(scope, arena), settings_read_history(reader, scope, arena).notes[0].number);
     if (replaces_lost || hosts.down_host != NULL || hosts.has_failed_everywhere || restart->is_automatic ||
         is_first_own || is_failed_undo || (restart->request.is_undo && restart->stop == STOP_LAST_HOST))
-        offer_correction(scope, replaces_lost ? " --despite adopted" : "", arena, finding);
+        offer_correction(scope,
+                         replaces_lost                             ? " --despite adopted"
+                         : is_failed_undo && scope->undone != NULL ? " --despite withdrawn"
+                                                                   : "",
+                         arena, finding);
     if (!replaces_lost && !is_first_own &&
         (restart->request.is_undo ? hosts.has_failed_everywhere : !is_repair))
         offer_undo(reader, scope, arena, finding);

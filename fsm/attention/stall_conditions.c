@@ -175,14 +175,15 @@ static bool take_first_host(void *context, const struct plan_node *node)
     return false;
 }
 
-/* Would `settings undo` take back a change that the version before this plan's has never met? */
+/* Would `settings undo` take back a change that the version before this plan's has never met? One that was made during the
+ * rollback is more likely a repair. */
 static bool has_changed_since(struct reader reader, const struct settings_scope *scope,
                               const struct plan *plan, struct arena *arena)
 {
     const struct settings_history history = settings_read_history(reader, scope, arena);
     const struct revision_note *note = settings_find_note(&history, scope->completed);
     return scope->pending == NULL && !scope->is_unsettled && note != NULL && note->undoes == 0 &&
-           note->made_ms > plan->created_ms &&
+           note->made_ms > plan->created_ms && note->made_ms < plan->ended_ms &&
            (note == history.notes || history.notes[0].undoes == note->number);
 }
 
@@ -198,7 +199,8 @@ static void add_settings_undo(struct view *view, struct finding *found, const st
         !settings_find_scope(reader, plan->artifact.name, host.labels, host.label_count, arena, &scope))
         return;
     const struct host_artifact *row = host_artifact(&host, plan->artifact.name);
-    if (row != NULL && scope.pending != NULL && text_same(row->told.revision, scope.pending))
+    if (row != NULL && scope.pending != NULL && text_same(row->told.revision, scope.pending) &&
+        row->start.given_ms < row->offered_ms)
         found->remedies[found->remedy_count++] =
             arena_printf(arena, "%s has settings that aren't proven yet, so take those back first: %s",
                          host.host_id, settings_find_newest_undo(reader, &scope, arena).command);

@@ -48,7 +48,8 @@ struct restart restart_of_plan(struct reader reader, const struct plan *plan, bo
         .why_stopped = start->why_stopped,
         .is_rolled_back = plan->phase == PLAN_ROLLED_BACK,
         .is_automatic = start->is_automatic,
-        .is_spreading = plan->current > 0,
+        .joins_rollback = (start->is_undo && start->phase == RESTART_RUNNING && plan->current > 0) ||
+                          (start->frees_rollback && start->is_cure && plan_is_offering(plan)),
         .has_met_trouble = start->has_met_trouble,
         .is_open = !plan_phase_terminal(plan->phase),
         .has_reached_hosts = plan_sum(plan, NODE_ACTIVATED) > 0,

@@ -41,10 +41,10 @@ struct restart {
     bool may_continue;  /* it has stopped, and continues automatically once the cause is gone */
     bool has_continued; /* it has done so */
     bool is_at_work;    /* it runs, and doesn't only wait for windows and holds */
-    bool is_open, has_reached_hosts, is_spreading; /* its plan; false at level 7 */
-    bool is_repair;                                /* see plan_start */
-    bool has_met_trouble;                          /* see plan_start */
-    uint64_t started_ms, updated_ms;               /* the state's time, also in views */
+    bool is_open, has_reached_hosts, joins_rollback; /* its plan; false at level 7 */
+    bool is_repair;                                  /* see plan_start */
+    bool has_met_trouble;                            /* see plan_start */
+    uint64_t started_ms, updated_ms;                 /* the state's time, also in views */
     uint64_t restarted;
     struct restart_hosts current, failed, skipped;
 };

@@ -69,6 +69,8 @@ PINNED_WITH_SETTINGS = {
     "old_errors_stay_out_of_the_window": "sim-whole --scenario sick-day --minutes 1 --seeds 17995440990001..17995440990001",
     "empty_canary_stands_in_for_a_full_budget": "sim-whole --scenario sick-day --minutes 1 --seeds 17995440990371..17995440990371",
     "slow_checks_take_turns_in_a_rollback": "sim-whole --scenario sick-day --minutes 1 --seeds 17995440990472..17995440990472",
+    "raise_meets_a_host_with_a_slot": "sim-whole --scenario bad-day --minutes 2 --seeds 17995464240101..17995464240101",
+    "lone_host_keeps_trying_both": "sim-whole --scenario settings-rules --seeds 226..226",
     "harm_shows_as_a_restart_ends": "sim-whole --scenario sick-day --minutes 1 --seeds 2027016524..2027016524",
     "tries_of_settings_hide_a_stall": "sim-whole --scenario sick-day --minutes 1 --seeds 81..81",
 }
@@ -95,7 +97,7 @@ FIXED = {
     "whole_conversions": "sim-whole --scenario conversion --seeds 1..60",
     "whole_tight_spots": "sim-whole --scenario tight-spot --seeds 1..20",
     "whole_rules": "sim-whole --scenario rules --seeds 1..62",  # each row twice
-    "whole_settings_rules": "sim-whole --scenario settings-rules --seeds 1..105",  # each row three times
+    "whole_settings_rules": "sim-whole --scenario settings-rules --seeds 1..117",  # each row three times
     "explore_three_hosts": "sim-whole --scenario explore --seeds 1..133",
     "explore_two_hosts": "sim-whole --scenario explore --seeds 134..266",
     "explore_settings": "sim-whole --scenario explore-settings --seeds 1..35",

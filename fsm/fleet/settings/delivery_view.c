@@ -26,7 +26,8 @@ static size_t open_secrets(struct view *view, const struct settings_scope *scope
 struct span settings_find_sealed(struct view *view, const struct settings_scope *scope,
                                  const struct setting *secret, struct arena *arena)
 {
-    const char *const ids[] = {scope->completed, scope->pending, scope->exposed, scope->before};
+    const char *const ids[] = {scope->completed, scope->pending, scope->exposed, scope->before,
+                               scope->undone};
     for (size_t i = 0; i < sizeof ids / sizeof ids[0]; i++) {
         const struct revision known =
             settings_read_revision(view_reader(view), scope->artifact, ids[i], arena);
@@ -98,16 +99,16 @@ static bool deliver_ordered(struct view *view, const struct host *host, const ch
     return add_revision(view, &scope, revision, arena, out);
 }
 
-/* The earlier version may need the earlier settings. So a rollback brings those of an undo that a host has proven. */
+/* The earlier version may need other settings. So a rollback brings those of an undo that a host has proven, and those without which
+ * it has failed. */
 static bool comes_with_rollback(struct reader reader, const struct host *host,
                                 const struct host_artifact *row, const struct settings_scope *scope,
                                 struct arena *arena)
 {
-    struct restart undo;
+    struct restart change;
     return reader_meta(reader)->level >= LEVEL_8 && row != NULL && row->action == HOST_REVERT &&
-           scope->pending != NULL && settings_find_restart(reader, scope, arena, &undo) &&
-           undo.request.is_undo && undo.phase == RESTART_RUNNING && undo.is_spreading &&
-           settings_hinder_turn(reader, &undo.request, host, arena) == NULL;
+           scope->pending != NULL && settings_find_restart(reader, scope, arena, &change) &&
+           change.joins_rollback && settings_hinder_turn(reader, &change.request, host, arena) == NULL;
 }
 
 bool settings_deliver(struct view *view, const struct host *host, const char *artifact,

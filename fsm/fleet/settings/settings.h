@@ -45,6 +45,8 @@ struct settings_scope {
     const char *exposed; /* the newest revision that a host outside production was seen with. Since level 8 */
     const char *
         withdrawn; /* the unfinished revision that hosts are leaving, in case one has to return. Since level 8 */
+    const char
+        *undone; /* the unfinished revision that a person took back, until another completes. Since level 8 */
     const char *plan_id; /* its newest plan, which also serves hosts that come late. Since level 8 */
 };
 extern const struct schema settings_scope_schema;
@@ -66,7 +68,7 @@ struct revision_note {
     uint64_t undoes;     /* the number of the one that it takes back; 0: none */
     uint64_t made_ms;
     uint32_t outcome;
-    uint64_t digest; /* of its values, which are deleted with it; since level 8 */
+    uint64_t digest; /* of its changes, since its values are deleted with it; since level 8 */
 };
 
 struct settings_history {
@@ -159,6 +161,9 @@ const char *settings_spell(const struct settings_scope *scope, struct arena *are
 /** Its newest change. At level 7, a later restart in its environment hides that. */
 bool settings_find_restart(struct reader reader, const struct settings_scope *scope, struct arena *arena,
                            struct restart *out);
+/** Is no later change at work? An undo of the completed revision drops one that has stopped. */
+bool settings_can_undo_completed(struct reader reader, const struct settings_scope *scope,
+                                 struct arena *arena);
 
 /* --- settings_hosts.c --- */
 

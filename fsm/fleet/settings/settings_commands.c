@@ -3,11 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/hash.h"
 #include "base/schema/shape.h"
 #include "fsm/commands.h"
 #include "fsm/flags/freeze.h"
 #include "fsm/fleet/restart.h"
+#include "fsm/fleet/settings/differences.h"
 #include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/policy/enforce.h"
@@ -15,8 +15,6 @@
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
-
-#define NAMES_BYTES_MAX 250u /* of a list in a sentence */
 
 #define REQUEST_ROWS(prove_help)                                                                             \
     ROW(settings_request, artifact, FIELD_NAME, .required = true),                                           \
@@ -66,6 +64,7 @@ struct change {
     struct settings_history history;
     struct restart_request restart;
     const char *changes; /* "sets POOL" */
+    uint64_t digest;     /* of those changes; 0 below level 8 */
     uint64_t number;     /* of the revision, and */
     const char *deed;    /* what completes "Revision 3 of the settings of shop ..." */
 };
@@ -261,54 +260,9 @@ static bool permit_set(struct change *self)
 
 /* --- a new revision --- */
 
-static const struct setting *find_setting(const struct setting *values, size_t count, const char *name)
-{
-    for (size_t i = 0; i < count; i++)
-        if (strcmp(values[i].name, name) == 0)
-            return &values[i];
-    return NULL;
-}
-
 static int compare_names(const void *a, const void *b)
 {
     return strcmp(((const struct setting *)a)->name, ((const struct setting *)b)->name);
-}
-
-/* A secret that is set again keeps its ciphertext (settings_find_sealed). */
-static bool is_same_value(const struct setting *one, const struct setting *other)
-{
-    return other != NULL && text_same(one->value, other->value) && span_equal(one->sealed, other->sealed);
-}
-
-/* The names in `these` that `those` lacks, or has with another value. */
-static const char *name_differences(const struct revision *these, const struct revision *those,
-                                    bool counts_values, struct arena *arena)
-{
-    const char *names = NULL;
-    size_t more = 0;
-    for (const struct setting *one = these->values; one < these->values + these->count; one++) {
-        const struct setting *other = find_setting(those->values, those->count, one->name);
-        if (counts_values ? is_same_value(one, other) : other != NULL)
-            continue;
-        if (names != NULL && strlen(names) > NAMES_BYTES_MAX)
-            more++;
-        else
-            names = arena_printf(arena, "%s%s%s%s", names != NULL ? names : "", names != NULL ? ", " : "",
-                                 one->name, one->is_secret ? " (secret)" : "");
-    }
-    return more > 0 ? arena_printf(arena, "%s and %zu more", names, more) : names;
-}
-
-/* @return NULL: they are the same */
-static const char *describe_changes(const struct revision *from, const struct revision *to,
-                                    struct arena *arena)
-{
-    const char *set = name_differences(to, from, true, arena),
-               *removed = name_differences(from, to, false, arena);
-    if (removed == NULL)
-        return set != NULL ? arena_printf(arena, "sets %s", set) : NULL;
-    return set != NULL ? arena_printf(arena, "sets %s, and removes %s", set, removed)
-                       : arena_printf(arena, "removes %s", removed);
 }
 
 static bool patch_revision(struct change *self, const struct revision *base, struct revision *out)
@@ -322,18 +276,18 @@ static bool patch_revision(struct change *self, const struct revision *base, str
         .values = arena_new(apply->arena, (base->count + request->value_count + 1) * sizeof *out->values)};
     for (size_t i = 0; i < request->unset_count; i++) {
         const char *name = request->unset[i], *fault = setting_find_name_fault(name, apply->arena);
-        if (fault == NULL && find_setting(request->values, request->value_count, name) != NULL)
+        if (fault == NULL && settings_find_value(request->values, request->value_count, name) != NULL)
             fault = arena_printf(apply->arena, "%s is both set and removed", name);
         if (fault == NULL && request->shared.service_count == 0 &&
-            find_setting(base->values, base->count, name) == NULL &&
-            find_setting(pending.values, pending.count, name) == NULL)
+            settings_find_value(base->values, base->count, name) == NULL &&
+            settings_find_value(pending.values, pending.count, name) == NULL)
             fault = arena_printf(apply->arena, "there is no setting %s", name);
         if (fault != NULL)
             return apply_refuse_field(apply, "unset", fault);
     }
     for (size_t i = 0; i < request->value_count; i++) {
         const struct setting *one = &request->values[i],
-                             *old = find_setting(base->values, base->count, one->name);
+                             *old = settings_find_value(base->values, base->count, one->name);
         if (one->is_secret ? one->value != NULL : one->sealed.bytes > 0)
             return apply_refuse_field(apply, "values", "a secret must be encrypted, and nothing else may be");
         if (old != NULL && old->is_secret && !one->is_secret)
@@ -345,7 +299,7 @@ static bool patch_revision(struct change *self, const struct revision *base, str
         out->values[out->count++] = *one;
     }
     for (const struct setting *old = base->values; old < base->values + base->count; old++)
-        if (find_setting(request->values, request->value_count, old->name) == NULL &&
+        if (settings_find_value(request->values, request->value_count, old->name) == NULL &&
             !text_is_listed(request->unset, request->unset_count, old->name))
             out->values[out->count++] = *old;
     qsort(out->values, out->count, sizeof *out->values, compare_names);
@@ -357,7 +311,7 @@ static bool differs_unnamed(const struct change *self, const struct revision *th
                             const struct revision *those)
 {
     for (const struct setting *one = these->values; one < these->values + these->count; one++)
-        if (!is_same_value(one, find_setting(those->values, those->count, one->name)) &&
+        if (!settings_are_same(one, settings_find_value(those->values, those->count, one->name)) &&
             !settings_is_patched(self->request, one->name))
             return true;
     return false;
@@ -377,36 +331,29 @@ static bool repeats_pending(const struct change *self, const struct revision *ne
 {
     const struct revision pending = settings_read_revision(apply_reader(self->apply), self->scope.artifact,
                                                            self->scope.pending, self->apply->arena);
-    return self->scope.pending != NULL && describe_changes(&pending, next, self->apply->arena) == NULL;
+    return self->scope.pending != NULL &&
+           settings_describe_changes(&pending, next, self->apply->arena) == NULL;
 }
 
-/* Two secrets are the same only if they have the same ciphertext. @return 0 below level 8 */
-static uint64_t digest_values(const struct apply *apply, const struct revision *revision)
-{
-    SCOPED_BYTES(packed, 0);
-    for (const struct setting *one = revision->values; one < revision->values + revision->count; one++)
-        schema_pack(&setting_schema, one, &packed);
-    uint8_t sum[DIGEST_BYTES];
-    uint64_t digest = 1;
-    hash_once(packed.data, packed.length, sum);
-    for (size_t i = 0; i < 6; i++) /* a stored number has 53 bits */
-        digest = digest << 8 | sum[i];
-    return apply->level >= LEVEL_8 ? digest : 0;
-}
-
-/* A job that is repeated must not bring back what a person has just undone. */
-static bool permit_repeat(const struct change *self, const struct revision *next)
+/* A job that is repeated must not bring back what a person has undone. */
+static bool permit_repeat(const struct change *self)
 {
     const struct revision_note *note = self->history.notes, *end = note + self->history.count;
-    note += note < end && note->undoes != 0;
-    if (note == end || note->outcome != REVISION_UNDONE || note->digest == 0 ||
-        overrides(self, "withdrawn") || note->digest != digest_values(self->apply, next))
+    while (note < end && note->digest != self->digest)
+        note++;
+    if (note == end || note->outcome != REVISION_UNDONE || self->digest == 0 || overrides(self, "withdrawn"))
         return true;
     apply_refuse(self->apply, RESULT_NEEDS_OVERRIDE,
                  "these values were undone as revision %" PRIu64
                  ". To set them again, add --despite withdrawn",
                  note->number);
     return false;
+}
+
+static void note_changes(struct change *self, const struct revision *from, const struct revision *to)
+{
+    self->changes = settings_describe_changes(from, to, self->apply->arena);
+    self->digest = self->apply->level >= LEVEL_8 ? settings_digest_changes(from, to) : 0;
 }
 
 static void add_revision(struct change *self, struct revision *revision, uint64_t undoes)
@@ -421,10 +368,9 @@ static void add_revision(struct change *self, struct revision *revision, uint64_
                                        1};
     revision->artifact = scope->artifact;
     revision->id = arena_printf(apply->arena, "%s.%" PRIu64, scope->id, time_ms);
-    history.notes[0] =
-        (struct revision_note){revision->id,         apply->principal,  self->request->reason,
-                               self->changes,        newest.number + 1, undoes,
-                               apply_wall_ms(apply), REVISION_PENDING,  digest_values(apply, revision)};
+    history.notes[0] = (struct revision_note){revision->id,         apply->principal,  self->request->reason,
+                                              self->changes,        newest.number + 1, undoes,
+                                              apply_wall_ms(apply), REVISION_PENDING,  self->digest};
     for (size_t i = 0; i < self->history.count && history.count < SETTINGS_HISTORY_MAX; i++) {
         struct revision_note note = self->history.notes[i];
         note.outcome = note.outcome == REVISION_PENDING ? REVISION_SUPERSEDED : note.outcome;
@@ -540,11 +486,12 @@ static bool take_over(struct change *self, const struct revision *inherited)
         else if (!settings_is_patched(self->request, one->name))
             unnamed.values[unnamed.count++] = *one;
     if (unnamed.count > 0)
-        return apply_refuse_field(apply, "values",
-                                  arena_printf(apply->arena,
-                                               "hosts there still use production's %s. Give each its own "
-                                               "value with --secret, or remove it with --unset",
-                                               name_differences(&unnamed, &plain, false, apply->arena)));
+        return apply_refuse_field(
+            apply, "values",
+            arena_printf(apply->arena,
+                         "hosts there still use production's %s. Give each its own "
+                         "value with --secret, or remove it with --unset",
+                         settings_name_differences(&unnamed, &plain, false, apply->arena)));
     self->scope.before = plain.id;
     settings_write_revision(apply, &plain);
     return true;
@@ -581,7 +528,7 @@ static void set_settings(struct apply *apply, const void *body)
     const bool inherits = self.scope.completed == NULL && base.count > 0;
     if (!patch_revision(&self, &base, &next) || !admit_scope(&self) || (inherits && !take_over(&self, &base)))
         return;
-    self.changes = describe_changes(&base, &next, apply->arena);
+    note_changes(&self, &base, &next);
     if (self.changes == NULL && inherits)
         self.changes = "keeps the values that it shared with production";
     if ((self.changes == NULL && (self.scope.pending != NULL || self.scope.is_unsettled)) ||
@@ -606,7 +553,7 @@ static void set_settings(struct apply *apply, const void *body)
         return;
     }
     const bool is_running = repeats_pending(&self, &next) && follow_running(&self, false, "exists already");
-    if (!is_running && (!permit_repeat(&self, &next) || !permit_set(&self)))
+    if (!is_running && (!permit_repeat(&self) || !permit_set(&self)))
         return;
     if (!is_running)
         add_revision(&self, &next, 0);
@@ -623,11 +570,30 @@ static uint64_t number_of(const struct change *self, const char *id)
     return note != NULL ? note->number : 0;
 }
 
+/* A second responder may not know that the newest change is the fix. @return false after a refusal */
+static bool permit_blind_undo(const struct change *self)
+{
+    struct apply *apply = self->apply;
+    struct restart newest;
+    if (self->request->number != 0 || self->scope.pending == NULL ||
+        !settings_find_restart(apply_reader(apply), &self->scope, apply->arena, &newest) || !newest.is_repair)
+        return true;
+    const uint64_t number = self->history.notes[0].number;
+    apply_refuse(
+        apply, RESULT_NEEDS_OVERRIDE,
+        "revision %" PRIu64
+        " has repaired a host that was failing: it %s. To take it back all the same, add --revision %" PRIu64,
+        number, self->history.notes[0].changes, number);
+    return false;
+}
+
 /* The hosts that took it return to the completed revision. Until each has had its turn, it keeps what it has. */
 static void undo_unfinished(struct change *self)
 {
     struct settings_scope *scope = &self->scope;
     const uint64_t completed = number_of(self, scope->completed);
+    if (!permit_blind_undo(self))
+        return;
     settings_withdraw(self->apply, scope, REVISION_UNDONE);
     self->restart.revision = revision_or_none(scope->completed);
     start_change(self, self->history.notes[0].number,
@@ -644,9 +610,9 @@ static void undo_completed(struct change *self, uint64_t number)
                                                        self->scope.completed, apply->arena);
     struct revision before =
         settings_read_revision(apply_reader(apply), self->scope.artifact, self->scope.before, apply->arena);
-    const char *changes = describe_changes(&now, &before, apply->arena);
+    note_changes(self, &now, &before);
     self->changes = arena_printf(apply->arena, "takes back revision %" PRIu64 ": it %s", number,
-                                 changes != NULL ? changes : "changes nothing");
+                                 self->changes != NULL ? self->changes : "changes nothing");
     const struct settings_shares shares =
         settings_read_shares(apply_reader(apply), self->scope.artifact, self->scope.before, apply->arena);
     add_revision(self, &before, number);
@@ -673,6 +639,22 @@ static void refuse_empty_scope(const struct change *self)
                            self->scope.artifact));
 }
 
+static void refuse_other_revision(const struct change *self, bool is_completed)
+{
+    struct apply *apply = self->apply;
+    const char *scope = settings_spell(&self->scope, apply->arena);
+    if (is_completed && apply->level >= LEVEL_8)
+        apply_refuse(apply, RESULT_RESTART_PHASE,
+                     "a later change is under way, and may be the fix; see: autonomy settings history %s. To "
+                     "drop it too, first "
+                     "stop it with autonomy fleet restarts stop",
+                     scope);
+    else
+        apply_refuse(apply, RESULT_SETTINGS_UNCHANGED,
+                     "revision %" PRIu64 " isn't the one in force; see: autonomy settings history %s",
+                     self->request->number, scope);
+}
+
 /* Without a number, a second undo would bring back what the first has removed, and one after a rollback would go a step too far. */
 static void undo_settings(struct apply *apply, const void *body)
 {
@@ -695,14 +677,12 @@ static void undo_settings(struct apply *apply, const void *body)
         continue_undo(&self);
     else if (is_unfinished && (asked == 0 || asked == newest->number))
         undo_unfinished(&self);
-    else if (!is_unfinished && completed != 0 &&
+    else if (completed != 0 && settings_can_undo_completed(apply_reader(apply), &self.scope, apply->arena) &&
              (asked != 0 ? asked == completed
                          : (newest->undoes != 0 ? newest->undoes : newest->number) == completed))
         undo_completed(&self, completed);
     else if (asked != 0)
-        apply_refuse(apply, RESULT_SETTINGS_UNCHANGED,
-                     "revision %" PRIu64 " isn't the one in force; see: autonomy settings history %s", asked,
-                     settings_spell(&self.scope, apply->arena));
+        refuse_other_revision(&self, asked == completed);
     else if (apply->level >= LEVEL_8 && in_force != NULL && in_force->undoes != 0)
         apply_refuse(apply, RESULT_SETTINGS_UNCHANGED,
                      "the last change has been taken back already. To go further back, set the earlier "

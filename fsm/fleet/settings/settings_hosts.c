@@ -192,7 +192,7 @@ void settings_complete(struct apply *apply, struct settings_scope *scope, const 
             settings_read_revision(apply_reader(apply), scope->artifact, scope->pending, apply->arena).count >
             0;
         scope->has_secrets = scope->pends_secrets;
-        scope->pending = NULL;
+        scope->pending = scope->undone = NULL;
     }
     scope->is_unsettled = false;
     scope->withdrawn = NULL;
@@ -202,8 +202,10 @@ void settings_complete(struct apply *apply, struct settings_scope *scope, const 
 void settings_withdraw(struct apply *apply, struct settings_scope *scope, enum revision_outcome outcome)
 {
     settings_note_outcome(apply, scope, scope->pending, outcome);
-    if (apply->level >= LEVEL_8 && scope->pending != NULL)
+    if (apply->level >= LEVEL_8 && scope->pending != NULL) {
         scope->withdrawn = scope->pending;
+        scope->undone = outcome == REVISION_UNDONE ? scope->pending : scope->undone;
+    }
     scope->pending = NULL;
     scope->is_unsettled = true;
 }

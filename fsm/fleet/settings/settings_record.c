@@ -34,6 +34,7 @@ static const struct field scope_fields[] = {
     ROW(settings_scope, exposed, FIELD_NAME, .max = REVISION_ID_BYTES - 1, .level = LEVEL_8),
     ROW(settings_scope, withdrawn, FIELD_NAME, .max = REVISION_ID_BYTES - 1, .level = LEVEL_8),
     ROW(settings_scope, plan_id, FIELD_NAME, .level = LEVEL_8),
+    ROW(settings_scope, undone, FIELD_NAME, .max = REVISION_ID_BYTES - 1, .level = LEVEL_8),
 };
 const struct schema settings_scope_schema = SCHEMA("settings scope", struct settings_scope, scope_fields);
 
@@ -200,11 +201,12 @@ void settings_write_scope(struct apply *apply, const struct settings_scope *scop
     struct settings_scope old;
     if (!reader_get_record(apply_reader(apply), &key, &settings_scope_schema, apply->arena, &old))
         old = (struct settings_scope){0};
-    const char *const had[] = {old.completed, old.before, old.pending, old.exposed, old.withdrawn};
+    const char *const had[] = {old.completed, old.before,    old.pending,
+                               old.exposed,   old.withdrawn, old.undone};
     for (size_t i = 0; i < sizeof had / sizeof had[0]; i++)
         if (had[i] != NULL && !text_same(had[i], scope->completed) && !text_same(had[i], scope->before) &&
             !text_same(had[i], scope->pending) && !text_same(had[i], scope->exposed) &&
-            !text_same(had[i], scope->withdrawn)) {
+            !text_same(had[i], scope->withdrawn) && !text_same(had[i], scope->undone)) {
             const struct store_key values = make_key("revision/", scope->artifact, had[i]);
             const struct store_key shares = make_key("shared/", scope->artifact, had[i]);
             store_delete(apply->store, &values);
@@ -335,4 +337,13 @@ bool settings_is_patched(const struct settings_request *patch, const char *name)
 bool settings_is_undoing(const struct settings_scope *scope, const struct settings_history *history)
 {
     return scope->pending != NULL && history->count > 0 && history->notes[0].undoes != 0;
+}
+
+bool settings_can_undo_completed(struct reader reader, const struct settings_scope *scope,
+                                 struct arena *arena)
+{
+    struct restart later;
+    return (scope->pending == NULL && !scope->is_unsettled) ||
+           (reader_meta(reader)->level >= LEVEL_8 && settings_find_restart(reader, scope, arena, &later) &&
+            later.phase != RESTART_RUNNING);
 }

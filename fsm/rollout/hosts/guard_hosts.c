@@ -301,7 +301,8 @@ uint64_t guard_find_hurry_ms(const struct seats *seats, const struct plan *plan)
     return since_ms != 0 && newest_ms > plan->created_ms ? newest_ms + OUTAGE_MS : 0;
 }
 
-/* Hosts that only fail their requests go first. One that is down may have a fault of its own, and then keeps its place for minutes. */
+/* Hosts that only fail their requests go first. One that is down may have a fault of its own, and then keeps its place for minutes.
+ * But if it is down because of us, its slot would hold them up. */
 bool guard_hurries_host(const struct slots *slots, const struct seat *seat)
 {
     const struct plan *plan = seat->plan;
@@ -309,8 +310,9 @@ bool guard_hurries_host(const struct slots *slots, const struct seat *seat)
         evidence_is_switching(slots->seats->row) ||
         slots->apply->time_ms < guard_find_hurry_ms(slots->seats, plan))
         return false;
+    const bool has_slot = slots->holder != NULL && slots->holder->node.budget.slot == SLOT_DOWN;
     return start_host_needs_repair(slots->seats, plan) ||
-           (plan->start.marks[START_MARK_FAILING] == 0 &&
+           ((plan->start.marks[START_MARK_FAILING] == 0 || has_slot) &&
             (start_host_is_hopeless(slots->seats) || slots_find_claim(slots, seat) != CLAIM_SERVING));
 }
 
@@ -520,6 +522,8 @@ void guard_watch_canary(struct apply *apply, struct plan *plan)
     guard->look_ms = apply->time_ms + LOOK_MS;
     if (evidence->asked != 0 && version_same(plan_read_order(plan, &host, row).plan_id, plan->plan_id))
         guard->misses = misses >= GUARD_MISSES_MAX ? misses : is_late ? 0 : misses + 1;
+    if (guard->misses > 0 && plan->start.was_hopeless) /* another host may take its place */
+        plan_settle_ask(apply->errands, guard->canary, plan->artifact.name);
     if (evidence->asked == 0) { /* of several, the look stays on one that owes an answer */
         guard->canary = plan_flags_next_canary(plan);
         evidence_ask(apply, guard->canary, plan->artifact.name);

@@ -170,6 +170,14 @@ static bool is_absent_canary(const struct slots *slots, const struct seat *seat)
     return false;
 }
 
+/* The first host of a repair had nothing to lose, so its silence says as little as its failure would. */
+static bool has_left_repair(const struct slots *slots, const struct seat *seat)
+{
+    const struct plan *plan = seat->plan;
+    return plan->start.was_hopeless && plan->current == 0 && seat->node.stage == 0 && slots_is_away(slots) &&
+           guard_count_scope(plan) > 1;
+}
+
 struct outage_search {
     const char *worker;
     uint64_t now_ms;
@@ -234,7 +242,9 @@ void guard_pass_over_host(const struct slots *slots, struct seat *seat)
              (seat_has_arrived(seats, seat) && !start_host_stays_sick(seat) && !awaits_verdict(slots, seat)));
         seat->node.budget.passed_over_ms = is_back ? 0 : seat->node.budget.passed_over_ms;
         seat->changed |= is_back;
-    } else if ((is_absent_canary(slots, seat) || has_stayed_sick(seats, seat)) && seat->there) {
+    } else if ((is_absent_canary(slots, seat) || has_left_repair(slots, seat) ||
+                has_stayed_sick(seats, seat)) &&
+               seat->there) {
         seat->node.budget.passed_over_ms = host_moment(slots->apply);
         seat->changed = true;
         plan->budget.sick_tries += plan->current == 0 && !slots_is_away(slots);

@@ -343,16 +343,20 @@ static bool has_left_settings_since_offer(const struct seats *seats)
 {
     const struct host_artifact *row = seats->row;
     const struct host_start *start = &row->start;
-    for (const struct seat *seat = seats->all + seats->count; seat < seats->all + seats->total; seat++)
-        if (seat->plan->start.is_undo && seat->plan->start.is_new &&
-            seat->plan->start.phase == RESTART_RUNNING && seat->plan->current == 0)
+    bool are_needed = start->is_urgent;
+    for (const struct seat *seat = seats->all + seats->count; seat < seats->all + seats->total; seat++) {
+        const struct plan *plan = seat->plan;
+        if (plan->start.is_undo && plan->start.is_new && plan->start.phase == RESTART_RUNNING &&
+            plan->current == 0)
             return false;
-    return (start->is_urgent || start_host_is_hopeless(seats)) && start->revision != NULL &&
-           start->has_ended && start->outcome == HOST_RESTARTED && start->given_ms > row->offered_ms;
+        are_needed |= plan->start.frees_rollback && text_same(plan->start.revision, start->revision);
+    }
+    return (are_needed || start_host_is_hopeless(seats)) && start->revision != NULL && start->has_ended &&
+           start->outcome == HOST_RESTARTED && start->given_ms > row->offered_ms;
 }
 
-/* A host that had to return from its destination tries once more when another has arrived there, or its settings were taken back.
- * Any other settings are enough if it has nothing to lose. */
+/* A host that had to return from its destination tries once more when another has arrived there, or it has got settings that
+ * the destination may need. Any other settings are enough if it has nothing to lose. */
 static bool may_try_again(const struct party *self, const struct seat *home)
 {
     const struct host_artifact *row = self->seats.row;

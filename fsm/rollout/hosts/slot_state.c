@@ -420,13 +420,13 @@ static enum slot follow_waiting_host(const struct slots *self, enum slot slot)
 }
 
 /* It was down already, and may take minutes to fail its start. Other repairs don't wait for that once nobody wants the start any more,
- * or the same one has cured another host. */
+ * the host doesn't answer, or the same start has cured another host. */
 static bool delays_repairs(const struct slots *self)
 {
     const struct plan *plan = self->holder->plan;
     return plan_orders_starts(plan) && self->holder->node.budget.was_down &&
            standing_is_down(&self->seats->host, self->seats->row) &&
-           (!plan_is_offering(plan) ||
+           (!plan_is_offering(plan) || slots_is_away(self) ||
             (plan->start.is_cure && self->apply->time_ms >= read_order(self).given_ms + BUDGET_ANSWER_MS));
 }
 

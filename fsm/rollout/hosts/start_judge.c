@@ -205,6 +205,8 @@ static void take_retry(struct slots *slots, struct seat *seat)
         return;
     note_arrival(slots->apply, seat);
     plan_renew_watch(slots->apply, seat->plan);
+    if (text_same(seat->plan->guard.canary, seat->node.node_id)) /* its failure has ended the looks at it */
+        seat->plan->guard.look_ms = slots->apply->time_ms;
 }
 
 static void take_turn(struct slots *slots, struct seat *seat)

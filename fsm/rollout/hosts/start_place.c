@@ -135,24 +135,30 @@ static void follow_proof(const struct slots *slots, struct seat *seat)
     seat->changed |= plan_proof_set_timer(slots->apply, plan, node, later_ms != 0 ? now_ms + later_ms : 0);
 }
 
+/* Has a rollback failed on the change's first host before its turn, or on another host after this one had gone back? */
 static bool was_rollback_stuck(const struct seats *seats, const struct plan *change)
 {
-    for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
-        if ((seat->plan->revert.state == REVERT_RUNNING || plan_sum(seat->plan, NODE_REVERT_FAILED) > 0) &&
-            seat->plan->ended_ms < change->created_ms)
-            return change->start.was_hopeless && seats->row->action == HOST_REVERT;
+    for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++) {
+        const struct plan *plan = seat->plan;
+        const bool has_failed = plan_sum(plan, NODE_REVERT_FAILED) > 0;
+        if (((plan->revert.state == REVERT_RUNNING || has_failed) && plan->ended_ms < change->created_ms &&
+             change->start.was_hopeless) ||
+            (seat->there && seat->node.state == NODE_REVERTED && has_failed))
+            return seats->row->action == HOST_REVERT;
+    }
     return false;
 }
 
-/* If the first host has got another version since, that may be what has cured it, unless the hosts couldn't get there before. */
+/* If the first host has got another version since, that may be what has cured it, unless the hosts can't get there without the change. */
 static void follow_cure(const struct slots *slots, const struct seat *seat)
 {
     const struct host_artifact *row = slots->seats->row;
     struct plan *plan = seat->plan;
     if (!text_same(plan->guard.canary, seat->node.node_id) || !plan_is_under_way(plan))
         return;
-    const bool is_cure = seat->node.exposed && evidence_has_good_rate(row, slots->apply->time_ms) &&
-                         (row->offered_ms <= row->start.given_ms || was_rollback_stuck(slots->seats, plan));
+    const bool is_good = seat->node.exposed && evidence_has_good_rate(row, slots->apply->time_ms);
+    plan->start.frees_rollback |= is_good && was_rollback_stuck(slots->seats, plan);
+    const bool is_cure = is_good && (row->offered_ms <= row->start.given_ms || plan->start.frees_rollback);
     if (is_cure && !plan->start.is_cure) { /* a round finds the hosts that may hurry */
         plan->retried_ms = plan->retried_ms == 0 ? plan_moment(slots->apply) : plan->retried_ms;
         plan->revision++;

@@ -115,6 +115,7 @@ def test_later_failure_waits_for_a_person_and_undo_returns_the_others():
         untouched = shop.pids()[1:]
         as_printed(shop.cluster, re.search(r"autonomy settings undo .*", status)[0] + " --prove 1s")
         assert shop.passwords() == [OLD] * 3 and shop.pids()[1:] == untouched and "settings_unfinished" not in shop.conditions()
+        assert "--despite withdrawn" in shop.set_password(NEW, code=1) and shop.passwords() == [OLD] * 3
 
 
 def test_file_that_settings_have_replaced_can_be_deleted():

@@ -314,15 +314,19 @@ static void expect_no_advice_to_undo(void)
             "`status` advises taking back the only password that works");
 }
 
-static void repair_password(void)
+static void revoke_password(bool exits)
 {
-    const bool exits = world_chance(50);
     day.values[1] = (struct sim_value){.is_outdated = exits, .fails_from_ms = exits ? 0 : world.now_ms};
     for (uint32_t i = 0; i < fleet.count; i++) {
         WEB(i)->keeper.has_errors = !exits && WEB(i)->keeper.is_up;
         (exits ? worker_crash : program_wake)(WEB(i));
     }
     pass_seconds(world_draw(45, 90));
+}
+
+static void repair_password(void)
+{
+    revoke_password(world_chance(50));
     set_value((struct sim_value){0}, 300);
     await_value(2, 3, 100);
 }
@@ -362,6 +366,16 @@ static void password_passes_a_closed_window(void)
     expect_password_to_outlast_outage();
 }
 
+static void password_outlives_its_first_host(void)
+{
+    open_with_settings(3);
+    revoke_password(true);
+    set_value((struct sim_value){0}, 300);
+    AWAIT(tried[2] != 0, MINUTE_MS, "rules", "no host gets the value");
+    trouble_destroy_machine(&fleet.hosts[__builtin_ctzll(tried[2])]);
+    await_value(2, 2, 100);
+}
+
 static void no_undo_of_the_password_is_advised(void)
 {
     open_with_settings(3);
@@ -395,12 +409,32 @@ static void password_frees_a_stalled_rollback(void)
     roll_back("");
     pass_seconds(45);
     set_value((struct sim_value){0}, 300);
-    for (uint32_t second = 0; count_serving(1) < fleet.count; second++, pass_seconds(1)) {
+    for (uint32_t second = 0; count_serving(1) < fleet.count; second++) {
         REQUIRE(second < 150, "rules", "only %u hosts have gone back", count_serving(1));
+        pass_seconds(1);
         for (uint32_t i = 0; i < fleet.count; i++)
             if (text_same(WEB(i)->keeper.version, "1.1") && fleet.hosts[i].failing_ms != 0)
                 worker_fail_requests(WEB(i), false);
     }
+    await_completed(2, 900);
+}
+
+/* The old password is revoked during the proof of the new one, and workers that run keep their connections. */
+static void undo_of_code_takes_the_password_along(void)
+{
+    begin_beside_code(true);
+    day.values[1].is_outdated = true;
+    set_value((struct sim_value){0}, 300);
+    await_value(2, 1, 60);
+    pass_seconds(world_draw(15, 90));
+    roll_back("");
+    uint64_t stranded = 0; /* a bit for each host that has started 1.1 with the old password */
+    for (uint32_t second = 0; count_serving(1) < fleet.count; second++, pass_seconds(1)) {
+        REQUIRE(second < 200, "rules", "only %u hosts have gone back", count_serving(1));
+        for (uint32_t i = 0; i < fleet.count; i++)
+            stranded |= (uint64_t)(!worker_serves(WEB(i)) && program_next_value(WEB(i)) == 1) << i;
+    }
+    REQUIRE(__builtin_popcountll(stranded) <= 1, "rules", "a second host has stopped with the old password");
     await_completed(2, 900);
 }
 
@@ -428,6 +462,49 @@ static void hang_after_the_proof_stops_spreading(void)
     set_value((struct sim_value){.hangs_ms = world_draw(65, 100) * SECOND_MS}, 60);
     expect_rollback(400);
     REQUIRE(count_tried_value(2) <= 2, "rules", "the value has reached %u hosts", count_tried_value(2));
+}
+
+static void spoil_value(uint32_t value)
+{
+    day.values[value].fails_from_ms = world.now_ms;
+    for (uint32_t i = 0; i < fleet.count; i++) {
+        WEB(i)->keeper.has_errors = worker_value(WEB(i)) == value;
+        program_wake(WEB(i));
+    }
+    pass_seconds(70);
+}
+
+static void follow_advice_to_undo(uint32_t revision)
+{
+    for (uint32_t second = 0; !way_out_advises(text_of("settings undo web --revision %u", revision));
+         second++, pass_seconds(1))
+        REQUIRE(second < 150, "rules", "`status` doesn't advise an undo of revision %u", revision);
+    const char *refusal =
+        people_send("/v1/settings/web/undo", text_of("{'revision': %u, 'reason': 'r'}", revision));
+    REQUIRE(refusal == NULL, "rules", "the advised undo is refused: %s", refusal);
+    await_value(1, fleet.count, 120);
+}
+
+static void bad_value_is_undone_beneath_a_stopped_change(void)
+{
+    open_with_settings(3);
+    complete_value();
+    spoil_value(2);
+    set_value((struct sim_value){.fails_from_ms = 1}, 5);
+    pass_seconds(120);
+    follow_advice_to_undo(2);
+}
+
+static void bad_value_is_undone_after_an_innocent_release(void)
+{
+    open_with_settings(3);
+    complete_value();
+    complete_release((struct sim_version){0});
+    spoil_value(2);
+    roll_back("");
+    await_serving(1, 3, 5);
+    pass_seconds(70);
+    follow_advice_to_undo(2);
 }
 
 static void broken_neighbour_stops_the_change(void)
@@ -641,6 +718,10 @@ void play_settings_rules(void)
         both_undos_cost_one_serving_host,
         password_frees_a_stalled_rollback,
         release_waits_for_the_new_password,
+        password_outlives_its_first_host,
+        undo_of_code_takes_the_password_along,
+        bad_value_is_undone_beneath_a_stopped_change,
+        bad_value_is_undone_after_an_innocent_release,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

@@ -437,7 +437,61 @@ static void repeated_job_overrides_neither_a_stop_nor_an_undo(void **state)
                   RESULT_CREATED);
     assert_string_equal(end_all_orders(), "012345");
     assert_result(SET_POOL(""), RESULT_NEEDS_OVERRIDE);
+    assert_result(run(fixture, "settings.set",
+                      "{\"artifact\": \"web\", \"reason\": \"r\", \"prove_seconds\": 20, \"values\": "
+                      "[{\"name\": \"LOG\", \"value\": \"debug\"}]}"),
+                  RESULT_CREATED);
+    assert_string_equal(end_all_orders(), "012345");
+    assert_result(SET_POOL(""), RESULT_NEEDS_OVERRIDE);
     (void)set_pool(7, "");
+}
+
+#define UNDO(more) run(fixture, "settings.undo", "{\"artifact\": \"web\", \"reason\": \"r\"" more "}")
+
+static void undone_revision_is_stored_until_another_completes(void **state)
+{
+    (void)state;
+    (void)complete_pool(5);
+    const char *revision = set_pool(6, "");
+    arrive(0);
+    assert_result(UNDO(""), RESULT_CREATED);
+    assert_string_equal(end_all_orders(), "0");
+    assert_string_equal(read_scope().undone, revision);
+    (void)complete_pool(7);
+    assert_null(read_scope().undone);
+}
+
+static void completed_revision_is_undone_only_once_a_later_change_has_stopped(void **state)
+{
+    (void)state;
+    (void)complete_pool(5);
+    (void)complete_pool(1);
+    (void)set_pool(6, "");
+    arrive(0);
+    assert_result(UNDO(", \"revision\": 2"), RESULT_RESTART_PHASE);
+    assert_result(VERB("stop"), RESULT_OK);
+    assert_result(UNDO(", \"revision\": 2"), RESULT_CREATED);
+    assert_string_equal(end_all_orders(), "012345");
+    assert_result(run(fixture, "settings.set",
+                      "{\"artifact\": \"web\", \"reason\": \"r\", \"values\": [{\"name\": \"POOL\", "
+                      "\"value\": \"5\"}]}"),
+                  RESULT_SETTINGS_UNCHANGED);
+}
+
+static void undo_of_a_repair_needs_its_number(void **state)
+{
+    (void)state;
+    (void)complete_pool(1);
+    for (uint32_t i = 0; i < HOSTS; i++) {
+        agents[i].is_down = true;
+        assert_true(poll_host(i));
+    }
+    (void)set_pool(6, "");
+    assert_string_equal(await_turns(150), "0");
+    end_order(0, ARRIVES);
+    assert_true(poll_host(0));
+    assert_result(UNDO(""), RESULT_NEEDS_OVERRIDE);
+    assert_result(UNDO(", \"revision\": 2"), RESULT_CREATED);
 }
 
 int main(void)
@@ -461,6 +515,9 @@ int main(void)
         START_TEST(failed_correction_leaves_the_hosts_of_the_unfinished_change),
         START_TEST(crashes_with_it_are_no_excuse_for_the_first_host),
         START_TEST(repeated_job_overrides_neither_a_stop_nor_an_undo),
+        START_TEST(undone_revision_is_stored_until_another_completes),
+        START_TEST(completed_revision_is_undone_only_once_a_later_change_has_stopped),
+        START_TEST(undo_of_a_repair_needs_its_number),
         START_TEST(host_that_takes_it_again_by_itself_is_not_sent_back),
         START_TEST(stalled_rollback_continues_once_the_settings_are_undone),
         START_TEST(second_undo_says_that_it_would_bring_the_change_back),

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "fsm/fleet/stored/restart_record.h"
+#include "fsm/rollout/gates/start_gate.h"
 #include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
@@ -48,8 +49,7 @@ struct restart restart_of_plan(struct reader reader, const struct plan *plan, bo
         .why_stopped = start->why_stopped,
         .is_rolled_back = plan->phase == PLAN_ROLLED_BACK,
         .is_automatic = start->is_automatic,
-        .joins_rollback = (start->is_undo && start->phase == RESTART_RUNNING && plan->current > 0) ||
-                          (start->frees_rollback && start->is_cure && plan_is_offering(plan)),
+        .joins_rollback = start_plan_joins_rollback(plan),
         .has_met_trouble = start->has_met_trouble,
         .is_open = !plan_phase_terminal(plan->phase),
         .has_reached_hosts = plan_sum(plan, NODE_ACTIVATED) > 0,

@@ -99,8 +99,6 @@ static bool deliver_ordered(struct view *view, const struct host *host, const ch
     return add_revision(view, &scope, revision, arena, out);
 }
 
-/* The earlier version may need other settings. So a rollback brings those of an undo that a host has proven, and those without which
- * it has failed. */
 static bool comes_with_rollback(struct reader reader, const struct host *host,
                                 const struct host_artifact *row, const struct settings_scope *scope,
                                 struct arena *arena)

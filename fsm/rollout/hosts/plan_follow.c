@@ -8,6 +8,7 @@
 #include "fsm/fleet/host_guess.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/gates.h"
+#include "fsm/rollout/gates/start_gate.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/hosts/starts.h"
@@ -343,25 +344,31 @@ static bool has_left_settings_since_offer(const struct seats *seats)
 {
     const struct host_artifact *row = seats->row;
     const struct host_start *start = &row->start;
-    bool are_needed = start->is_urgent;
-    for (const struct seat *seat = seats->all + seats->count; seat < seats->all + seats->total; seat++) {
-        const struct plan *plan = seat->plan;
-        if (plan->start.is_undo && plan->start.is_new && plan->start.phase == RESTART_RUNNING &&
-            plan->current == 0)
+    for (const struct seat *seat = seats->all + seats->count; seat < seats->all + seats->total; seat++)
+        if (seat->plan->start.is_undo && seat->plan->start.is_new &&
+            seat->plan->start.phase == RESTART_RUNNING && seat->plan->current == 0)
             return false;
-        are_needed |= plan->start.frees_rollback && text_same(plan->start.revision, start->revision);
-    }
-    return (are_needed || start_host_is_hopeless(seats)) && start->revision != NULL && start->has_ended &&
-           start->outcome == HOST_RESTARTED && start->given_ms > row->offered_ms;
+    return (start->is_urgent || start_host_is_hopeless(seats)) && start->revision != NULL &&
+           start->has_ended && start->outcome == HOST_RESTARTED && start->given_ms > row->offered_ms;
 }
 
-/* A host that had to return from its destination tries once more when another has arrived there, or it has got settings that
- * the destination may need. Any other settings are enough if it has nothing to lose. */
+static bool would_get_other_settings(const struct seats *seats)
+{
+    for (const struct seat *seat = seats->all + seats->count; seat < seats->all + seats->total; seat++)
+        if (seat->there && start_plan_joins_rollback(seat->plan) &&
+            seats->row->offered_ms < seat->plan->start.needed_ms)
+            return true;
+    return false;
+}
+
+/* A host that had to return from its destination tries once more when another has arrived there, when its settings were taken back,
+ * or when others come with the offer. Any other settings are enough if it has nothing to lose. */
 static bool may_try_again(const struct party *self, const struct seat *home)
 {
     const struct host_artifact *row = self->seats.row;
     return home != NULL && has_failed_to_revert(self) && row->offered_ms > home->plan->budget.excused_ms &&
-           (row->offered_ms < home->plan->budget.arrived_ms || has_left_settings_since_offer(&self->seats));
+           (row->offered_ms < home->plan->budget.arrived_ms || has_left_settings_since_offer(&self->seats) ||
+            would_get_other_settings(&self->seats));
 }
 
 /* An agent that couldn't store its refusal takes the offer again after a restart, which needs a new turn. */

@@ -91,6 +91,22 @@ static bool is_in_turn_of_rollback(const struct slots *self)
            !self->holder->node.budget.had_no_stake && self->seats->row->lease == LEASE_HELD;
 }
 
+/* The same goes for a host that a restart has just stopped. Until it serves again, it couldn't return from a destination that doesn't
+ * start. */
+static bool is_between_workers(const struct slots *self, const struct seat *seat)
+{
+    struct plan_budget *budget = &seat->plan->budget;
+    if (find_slot(self) != SLOT_SWITCHING || !plan_orders_starts(self->holder->plan) ||
+        self->holder->node.budget.was_down || !plan_is_withdrawn(seat->plan) || budget->arrived_ms != 0 ||
+        !budget_is_limited(seat->plan, seat->node.stage))
+        return false;
+    const uint64_t until_ms = self->seats->row->start.given_ms + BUDGET_ANSWER_MS;
+    if (self->apply->time_ms >= until_ms)
+        return false;
+    budget->look_ms = plan_earlier(budget->look_ms, until_ms);
+    return true;
+}
+
 struct turn slots_judge_turn(const struct slots *self, const struct seat *seat, enum turn_asker asker)
 {
     struct plan *plan = seat->plan;
@@ -141,6 +157,8 @@ bool slots_admit(struct slots *self, struct seat *seat, bool has_place)
                           self->apply->arena)
                 .verdict == WITNESS_MISSING)
         return spare_last_host(self, seat);
+    if (is_between_workers(self, seat))
+        return refuse_host(seat, CLAIM_SERVING, 0);
     if (!needs_no_slot(self, seat, claim)) {
         const struct turn turn = slots_judge_turn(self, seat, TURN_PLAN_SLOT);
         if (turn.verdict != TURN_GO)

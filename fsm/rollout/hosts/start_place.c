@@ -157,8 +157,11 @@ static void follow_cure(const struct slots *slots, const struct seat *seat)
     if (!text_same(plan->guard.canary, seat->node.node_id) || !plan_is_under_way(plan))
         return;
     const bool is_good = seat->node.exposed && evidence_has_good_rate(row, slots->apply->time_ms);
-    plan->start.frees_rollback |= is_good && was_rollback_stuck(slots->seats, plan);
-    const bool is_cure = is_good && (row->offered_ms <= row->start.given_ms || plan->start.frees_rollback);
+    if (is_good && plan->start.needed_ms == 0 && was_rollback_stuck(slots->seats, plan)) {
+        plan->start.needed_ms = plan_moment(slots->apply);
+        plan->revision++; /* a round lets the hosts that have failed try again */
+    }
+    const bool is_cure = is_good && (row->offered_ms <= row->start.given_ms || plan->start.needed_ms != 0);
     if (is_cure && !plan->start.is_cure) { /* a round finds the hosts that may hurry */
         plan->retried_ms = plan->retried_ms == 0 ? plan_moment(slots->apply) : plan->retried_ms;
         plan->revision++;

@@ -61,7 +61,7 @@ static const struct field start_fields[] = {
     ROW(plan_start, skipped, FIELD_STRUCT, .schema = &restart_hosts_schema),
     ROW(plan_start, was_outage, FIELD_BOOL),
     ROW(plan_start, recovered_ms, FIELD_U64),
-    ROW(plan_start, frees_rollback, FIELD_BOOL),
+    ROW(plan_start, needed_ms, FIELD_U64),
 };
 const struct schema plan_start_schema = SCHEMA("plan's starts", struct plan_start, start_fields);
 

@@ -75,6 +75,8 @@ struct plan_start {
     bool has_met_trouble;  /* the first host was failing requests before its turn */
     bool was_outage;       /* and no peer did better */
     uint64_t recovered_ms; /* since when a peer does better after such an outage; 0: none does */
+    /* since when the first host serves with a rollback's destination that has failed without the revision; 0: it never has */
+    uint64_t needed_ms;
     const char *suspicion; /* the monitor's verdict, until the first host has taken the blame */
     const char *failure;   /* why the most recent host failed */
     /* when the plan was last resumed; hosts that had failed or were lost by then are passed over */

@@ -190,6 +190,17 @@ static void failed_undo_of_code_changes_no_revision(void)
     expect_change_unharmed(2);
 }
 
+static void stalled_rollback_takes_no_host_in_its_restart(void)
+{
+    begin_beside_code(false);
+    day.versions[2].start_ms = 5 * SECOND_MS;
+    roll_back("");
+    pass_seconds(world_draw(8, 14));
+    set_value((struct sim_value){0}, 15);
+    await_completed(2, 600);
+    REQUIRE(starts[1] == fleet.count + 1, "rules", "a second host has tried the version that doesn't start");
+}
+
 /* The hosts go back while they are down, so only a rescue brings them to 1.2 again. */
 static void rescue_fails_no_change(void)
 {
@@ -722,6 +733,7 @@ void play_settings_rules(void)
         undo_of_code_takes_the_password_along,
         bad_value_is_undone_beneath_a_stopped_change,
         bad_value_is_undone_after_an_innocent_release,
+        stalled_rollback_takes_no_host_in_its_restart,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

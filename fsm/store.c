@@ -40,6 +40,7 @@ struct store {
             first_date_ms, role_holder_count, break_glass_count;
         uint64_t tally[TALLY_COUNT];
     } entry_before; /* what an entry may change of it, at store_entry_begin() */
+    struct index_filter index_filter;
     struct bytes ops;
     size_t ops_before;    /* of them, at that point */
     struct bytes value;   /* a read or packed record on its way */
@@ -362,6 +363,11 @@ struct kv *store_kv(struct store *self)
 struct store_meta *store_meta(struct store *self)
 {
     return &self->meta;
+}
+
+struct index_filter *store_index_filter(struct store *self)
+{
+    return &self->index_filter;
 }
 
 /* --- groups and entries --- */

@@ -180,6 +180,13 @@ enum error_code store_close_trial(struct store *self, struct error *error) MUST_
 void store_close(struct store *self);
 struct kv *store_kv(struct store *self);
 struct store_meta *store_meta(struct store *self);
+
+/** Which rows the audit index has for its newest block (trail/audit_index.c). It is kept only in memory, and may hold too much. */
+struct index_filter {
+    uint64_t block_last; /* the last seq of the block that it has followed from the start; 0: none */
+    uint8_t bits[4096];
+};
+struct index_filter *store_index_filter(struct store *self);
 /** The meta record as it stands in `kv` at `snapshot`; a store without one is all zero. */
 enum error_code store_meta_read(struct kv *kv, const struct kv_snapshot *snapshot, struct store_meta *out,
                                 struct error *error) MUST_USE;

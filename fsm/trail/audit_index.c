@@ -90,6 +90,16 @@ static void block_write(struct store *store, const struct store_key *key, const 
         store_delete(store, key);
 }
 
+/* With many resources, most records begin a row. To find that it is missing, RocksDB would ask each of its tables.
+ * @return false: the row certainly didn't exist until now */
+static bool note_row(struct index_filter *filter, const struct store_key *key, uint64_t seq)
+{
+    const uint64_t bit = span_hash(store_key_span(key)) % (8 * sizeof filter->bits);
+    const bool may_exist = filter->block_last != block_last(seq) || (filter->bits[bit / 8] >> bit % 8 & 1);
+    filter->bits[bit / 8] |= (uint8_t)(1u << bit % 8);
+    return may_exist;
+}
+
 static void add_seq(struct store *store, enum index_kind kind, const char *value, uint64_t seq)
 {
     const struct store_key key = row_key(kind, value, has_blocks(store) ? block_last(seq) : seq);
@@ -97,7 +107,8 @@ static void add_seq(struct store *store, enum index_kind kind, const char *value
         store_put(store, &key, span_of(NULL, 0));
         return;
     }
-    struct block block = block_read(store, &key, seq);
+    struct block block = note_row(store_index_filter(store), &key, seq) ? block_read(store, &key, seq)
+                                                                        : (struct block){.bytes = 0};
     block_add(&block, seq);
     block_write(store, &key, &block);
 }
@@ -129,6 +140,8 @@ static void each_index(struct store *store, const struct audit_record *record,
 
 void index_add(struct store *store, const struct audit_record *record)
 {
+    if (record->seq % BLOCK_RECORDS == 0)
+        *store_index_filter(store) = (struct index_filter){.block_last = block_last(record->seq)};
     each_index(store, record, add_seq);
 }
 

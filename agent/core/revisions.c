@@ -150,8 +150,8 @@ bool revision_plan_turn(struct unit_core *self, const struct unit_wishes *wishes
     own->on_trial = !older_gave_order(order) && !order->is_urgent && own->next[0] &&
                     !revisions_are_same(own->next, own->fallback);
     /* A host that is cut off gains nothing from settings that didn't serve. */
-    own->is_canary =
-        own->on_trial && wishes->is_settings_canary && (inherits || self->report.failing != FAILS_NEARLY_ALL);
+    own->is_canary = own->on_trial && wishes->is_settings_canary && !own->was_down &&
+                     (inherits || self->report.failing != FAILS_NEARLY_ALL);
     return true;
 }
 

@@ -50,7 +50,7 @@ struct restart restart_of_plan(struct reader reader, const struct plan *plan, bo
         .is_rolled_back = plan->phase == PLAN_ROLLED_BACK,
         .is_automatic = start->is_automatic,
         .joins_rollback = start_plan_joins_rollback(plan),
-        .has_met_trouble = start->has_met_trouble,
+        .has_met_trouble = start->has_met_trouble || start->was_hopeless,
         .is_open = !plan_phase_terminal(plan->phase),
         .has_reached_hosts = plan_sum(plan, NODE_ACTIVATED) > 0,
         .may_continue = start->phase == RESTART_STOPPED && !start->is_retired && plan_is_offering(plan),

@@ -43,7 +43,7 @@ struct restart {
     bool is_at_work;    /* it runs, and doesn't only wait for windows and holds */
     bool is_open, has_reached_hosts, joins_rollback; /* its plan; false at level 7 */
     bool is_repair;                                  /* see plan_start */
-    bool has_met_trouble;                            /* see plan_start */
+    bool has_met_trouble;                            /* its first host was down or failing before its turn */
     uint64_t started_ms, updated_ms;                 /* the state's time, also in views */
     uint64_t restarted;
     struct restart_hosts current, failed, skipped;

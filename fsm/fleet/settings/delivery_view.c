@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "fsm/fleet/settings/settings.h"
+#include "fsm/rollout/turns/standing.h"
 #include "fsm/sealed.h"
 
 #define ANSWER_BYTES_MAX                                                                                     \
@@ -99,14 +100,23 @@ static bool deliver_ordered(struct view *view, const struct host *host, const ch
     return add_revision(view, &scope, revision, arena, out);
 }
 
-static bool comes_with_rollback(struct reader reader, const struct host *host,
-                                const struct host_artifact *row, const struct settings_scope *scope,
-                                struct arena *arena)
+/* The host has had its turn, and serves with neither revision. A new version may need the pending one, and can't get it otherwise. */
+static bool is_down_on_both(const struct host *host, const struct host_artifact *row,
+                            const struct restart *change)
+{
+    return !change->request.is_undo && text_same(row->start.plan_id, change->restart_id) &&
+           row->start.has_ended && row->start.outcome != HOST_RESTARTED &&
+           standing_last(host, row) == STANDING_DOWN;
+}
+
+static bool comes_with_offer(struct reader reader, const struct host *host, const struct host_artifact *row,
+                             const struct settings_scope *scope, struct arena *arena)
 {
     struct restart change;
-    return reader_meta(reader)->level >= LEVEL_8 && row != NULL && row->action == HOST_REVERT &&
-           scope->pending != NULL && settings_find_restart(reader, scope, arena, &change) &&
-           change.joins_rollback && settings_hinder_turn(reader, &change.request, host, arena) == NULL;
+    return reader_meta(reader)->level >= LEVEL_8 && row != NULL && scope->pending != NULL &&
+           settings_find_restart(reader, scope, arena, &change) &&
+           (row->action == HOST_REVERT ? change.joins_rollback : is_down_on_both(host, row, &change)) &&
+           settings_hinder_turn(reader, &change.request, host, arena) == NULL;
 }
 
 bool settings_deliver(struct view *view, const struct host *host, const char *artifact,
@@ -119,7 +129,7 @@ bool settings_deliver(struct view *view, const struct host *host, const char *ar
                deliver_ordered(view, host, artifact, ordered, arena, out);
     struct settings_need need = settings_find_need(view_reader(view), host, artifact, held, arena);
     const struct host_artifact *row = host_artifact(host, artifact);
-    if (has_offer && comes_with_rollback(view_reader(view), host, row, &need.scope, arena))
+    if (has_offer && comes_with_offer(view_reader(view), host, row, &need.scope, arena))
         need.revision = revisions_are_same(held, need.scope.pending) ? NULL : need.scope.pending;
     if (settings_have_failed(row, need.revision))
         need.revision = NULL; /* outside a turn, it would have no way back */

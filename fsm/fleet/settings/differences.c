@@ -2,8 +2,6 @@
 
 #include <string.h>
 
-#include "base/hash.h"
-
 #define NAMES_BYTES_MAX 250u /* of a list in a sentence */
 
 const struct setting *settings_find_value(const struct setting *values, size_t count, const char *name)
@@ -46,21 +44,4 @@ const char *settings_describe_changes(const struct revision *from, const struct 
         return set != NULL ? arena_printf(arena, "sets %s", set) : NULL;
     return set != NULL ? arena_printf(arena, "sets %s, and removes %s", set, removed)
                        : arena_printf(arena, "removes %s", removed);
-}
-
-uint64_t settings_digest_changes(const struct revision *from, const struct revision *to)
-{
-    SCOPED_BYTES(packed, 0);
-    for (const struct setting *one = to->values; one < to->values + to->count; one++)
-        if (!settings_are_same(one, settings_find_value(from->values, from->count, one->name)))
-            schema_pack(&setting_schema, one, &packed);
-    for (const struct setting *one = from->values; one < from->values + from->count; one++)
-        if (settings_find_value(to->values, to->count, one->name) == NULL)
-            bytes_append(&packed, one->name, strlen(one->name) + 1);
-    uint8_t sum[DIGEST_BYTES];
-    uint64_t digest = 1;
-    hash_once(packed.data, packed.length, sum);
-    for (size_t i = 0; i < 6; i++) /* a stored number has 53 bits */
-        digest = digest << 8 | sum[i];
-    return digest;
 }

@@ -14,5 +14,3 @@ const char *settings_name_differences(const struct revision *these, const struct
 /** "sets POOL, and removes OLD". @return NULL: they are the same */
 const char *settings_describe_changes(const struct revision *from, const struct revision *to,
                                       struct arena *arena);
-/** Equal for two changes that set and remove the same, whatever they leave alone. Never 0. */
-uint64_t settings_digest_changes(const struct revision *from, const struct revision *to);

@@ -68,7 +68,7 @@ struct revision_note {
     uint64_t undoes;     /* the number of the one that it takes back; 0: none */
     uint64_t made_ms;
     uint32_t outcome;
-    uint64_t digest; /* of its changes, since its values are deleted with it; since level 8 */
+    uint64_t digest; /* of the request that has set it, to know a repeat; since level 8 */
 };
 
 struct settings_history {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/hash.h"
 #include "base/schema/shape.h"
 #include "fsm/commands.h"
 #include "fsm/flags/freeze.h"
@@ -64,7 +65,6 @@ struct change {
     struct settings_history history;
     struct restart_request restart;
     const char *changes; /* "sets POOL" */
-    uint64_t digest;     /* of those changes; 0 below level 8 */
     uint64_t number;     /* of the revision, and */
     const char *deed;    /* what completes "Revision 3 of the settings of shop ..." */
 };
@@ -335,25 +335,40 @@ static bool repeats_pending(const struct change *self, const struct revision *ne
            settings_describe_changes(&pending, next, self->apply->arena) == NULL;
 }
 
-/* A job that is repeated must not bring back what a person has undone. */
-static bool permit_repeat(const struct change *self)
+/* Two secrets are the same only if they have the same ciphertext. @return 0: below level 8, or it is no settings.set */
+static uint64_t digest_request(const struct change *self)
 {
-    const struct revision_note *note = self->history.notes, *end = note + self->history.count;
-    while (note < end && note->digest != self->digest)
-        note++;
-    if (note == end || note->outcome != REVISION_UNDONE || self->digest == 0 || overrides(self, "withdrawn"))
-        return true;
-    apply_refuse(self->apply, RESULT_NEEDS_OVERRIDE,
-                 "these values were undone as revision %" PRIu64
-                 ". To set them again, add --despite withdrawn",
-                 note->number);
-    return false;
+    const struct settings_request *request = self->request;
+    SCOPED_BYTES(packed, 0);
+    for (size_t i = 0; i < request->value_count; i++)
+        schema_pack(&setting_schema, &request->values[i], &packed);
+    for (size_t i = 0; i < request->unset_count; i++)
+        bytes_append(&packed, request->unset[i], strlen(request->unset[i]) + 1);
+    if (self->apply->level < LEVEL_8 || packed.length == 0)
+        return 0;
+    uint8_t sum[DIGEST_BYTES];
+    uint64_t digest = 1;
+    hash_once(packed.data, packed.length, sum);
+    for (size_t i = 0; i < 6; i++) /* a stored number has 53 bits */
+        digest = digest << 8 | sum[i];
+    return digest;
 }
 
-static void note_changes(struct change *self, const struct revision *from, const struct revision *to)
+/* A job that is repeated must neither bring back what a person has undone, nor replace the correction of its own failure. */
+static bool permit_repeat(const struct change *self)
 {
-    self->changes = settings_describe_changes(from, to, self->apply->arena);
-    self->digest = self->apply->level >= LEVEL_8 ? settings_digest_changes(from, to) : 0;
+    const uint64_t digest = digest_request(self);
+    const struct revision_note *note = self->history.notes, *end = note + self->history.count;
+    while (note < end && note->digest != digest)
+        note++;
+    if (note == end || digest == 0 || overrides(self, "withdrawn") ||
+        !(note->outcome == REVISION_UNDONE ||
+          (note->outcome == REVISION_ROLLED_BACK && note > self->history.notes)))
+        return true;
+    apply_refuse(self->apply, RESULT_NEEDS_OVERRIDE,
+                 "these values were %s as revision %" PRIu64 ". To set them again, add --despite withdrawn",
+                 note->outcome == REVISION_UNDONE ? "undone" : "rolled back", note->number);
+    return false;
 }
 
 static void add_revision(struct change *self, struct revision *revision, uint64_t undoes)
@@ -370,7 +385,7 @@ static void add_revision(struct change *self, struct revision *revision, uint64_
     revision->id = arena_printf(apply->arena, "%s.%" PRIu64, scope->id, time_ms);
     history.notes[0] = (struct revision_note){revision->id,         apply->principal,  self->request->reason,
                                               self->changes,        newest.number + 1, undoes,
-                                              apply_wall_ms(apply), REVISION_PENDING,  self->digest};
+                                              apply_wall_ms(apply), REVISION_PENDING,  digest_request(self)};
     for (size_t i = 0; i < self->history.count && history.count < SETTINGS_HISTORY_MAX; i++) {
         struct revision_note note = self->history.notes[i];
         note.outcome = note.outcome == REVISION_PENDING ? REVISION_SUPERSEDED : note.outcome;
@@ -528,7 +543,7 @@ static void set_settings(struct apply *apply, const void *body)
     const bool inherits = self.scope.completed == NULL && base.count > 0;
     if (!patch_revision(&self, &base, &next) || !admit_scope(&self) || (inherits && !take_over(&self, &base)))
         return;
-    note_changes(&self, &base, &next);
+    self.changes = settings_describe_changes(&base, &next, apply->arena);
     if (self.changes == NULL && inherits)
         self.changes = "keeps the values that it shared with production";
     if ((self.changes == NULL && (self.scope.pending != NULL || self.scope.is_unsettled)) ||
@@ -575,8 +590,10 @@ static bool permit_blind_undo(const struct change *self)
 {
     struct apply *apply = self->apply;
     struct restart newest;
-    if (self->request->number != 0 || self->scope.pending == NULL ||
-        !settings_find_restart(apply_reader(apply), &self->scope, apply->arena, &newest) || !newest.is_repair)
+    if (self->request->number != 0 || self->history.count == 0 ||
+        !settings_find_restart(apply_reader(apply), &self->scope, apply->arena, &newest) ||
+        !newest.is_repair || newest.request.is_undo ||
+        !text_same(newest.request.revision, self->history.notes[0].id))
         return true;
     const uint64_t number = self->history.notes[0].number;
     apply_refuse(
@@ -592,8 +609,6 @@ static void undo_unfinished(struct change *self)
 {
     struct settings_scope *scope = &self->scope;
     const uint64_t completed = number_of(self, scope->completed);
-    if (!permit_blind_undo(self))
-        return;
     settings_withdraw(self->apply, scope, REVISION_UNDONE);
     self->restart.revision = revision_or_none(scope->completed);
     start_change(self, self->history.notes[0].number,
@@ -610,9 +625,9 @@ static void undo_completed(struct change *self, uint64_t number)
                                                        self->scope.completed, apply->arena);
     struct revision before =
         settings_read_revision(apply_reader(apply), self->scope.artifact, self->scope.before, apply->arena);
-    note_changes(self, &now, &before);
+    const char *changes = settings_describe_changes(&now, &before, apply->arena);
     self->changes = arena_printf(apply->arena, "takes back revision %" PRIu64 ": it %s", number,
-                                 self->changes != NULL ? self->changes : "changes nothing");
+                                 changes != NULL ? changes : "changes nothing");
     const struct settings_shares shares =
         settings_read_shares(apply_reader(apply), self->scope.artifact, self->scope.before, apply->arena);
     add_revision(self, &before, number);
@@ -646,8 +661,7 @@ static void refuse_other_revision(const struct change *self, bool is_completed)
     if (is_completed && apply->level >= LEVEL_8)
         apply_refuse(apply, RESULT_RESTART_PHASE,
                      "a later change is under way, and may be the fix; see: autonomy settings history %s. To "
-                     "drop it too, first "
-                     "stop it with autonomy fleet restarts stop",
+                     "drop it too, first stop it with autonomy fleet restarts stop",
                      scope);
     else
         apply_refuse(apply, RESULT_SETTINGS_UNCHANGED,
@@ -659,7 +673,7 @@ static void refuse_other_revision(const struct change *self, bool is_completed)
 static void undo_settings(struct apply *apply, const void *body)
 {
     struct change self;
-    if (!begin_change(&self, apply, body, "undo", SETTINGS_UNDO_SECONDS))
+    if (!begin_change(&self, apply, body, "undo", SETTINGS_UNDO_SECONDS) || !permit_blind_undo(&self))
         return;
     const uint64_t asked = self.request->number, completed = number_of(&self, self.scope.completed);
     const struct revision_note *newest = self.history.notes,

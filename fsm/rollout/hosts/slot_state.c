@@ -303,6 +303,18 @@ static void note_first_arrival(const struct slots *self, struct plan *plan)
         plan->revision++;
 }
 
+/* A change of settings has taken over the slot of the first host that failed, and has repaired it on its destination. */
+static void note_repaired_arrival(const struct slots *self)
+{
+    const struct seats *seats = self->seats;
+    for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
+        if (self->apply->level >= LEVEL_8 && self->holder == NULL && has_canary(seat->plan) &&
+            version_same(seat->plan->budget.failed, seats->host.host_id) &&
+            seat->node.state == NODE_REVERTED && seats->row != NULL &&
+            evidence_has_good_rate(seats->row, self->apply->time_ms) && !is_down(self))
+            note_first_arrival(self, seat->plan);
+}
+
 /* A host that serves again on the version that it left does speak against the destination. So do files that lose another reader. */
 static bool has_stayed_as_it_was(const struct slots *self, enum slot to)
 {
@@ -564,6 +576,7 @@ struct slots slots_begin(struct apply *apply, struct seats *seats, const char *a
         move_slot(&self, next);
         watch_holder(&self);
     }
+    note_repaired_arrival(&self);
     watch_first_arrival(&self);
     watch_shaky_host(&self);
     survey_host(&self);

@@ -141,8 +141,8 @@ static bool was_rollback_stuck(const struct seats *seats, const struct plan *cha
     for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++) {
         const struct plan *plan = seat->plan;
         const bool has_failed = plan_sum(plan, NODE_REVERT_FAILED) > 0;
-        if (((plan->revert.state == REVERT_RUNNING || has_failed) && plan->ended_ms < change->created_ms &&
-             change->start.was_hopeless) ||
+        if (((plan->revert.state == REVERT_RUNNING || has_failed) &&
+             (plan->ended_ms < change->created_ms || change->start.is_undo) && change->start.was_hopeless) ||
             (seat->there && seat->node.state == NODE_REVERTED && has_failed))
             return seats->row->action == HOST_REVERT;
     }

@@ -160,8 +160,14 @@ const char *people_set(struct sim_value value)
 
 const char *people_undo_settings(void)
 {
-    return people_send("/v1/settings/web/undo",
-                       text_of("{'max_parallel': %u, 'reason': 'r'}", day.max_parallel));
+    const char *path = "/v1/settings/web/undo", *hint = "all the same, add --revision ",
+               *refusal = people_send(path, text_of("{'max_parallel': %u, 'reason': 'r'}", day.max_parallel)),
+               *at = refusal != NULL ? strstr(refusal, hint) : NULL;
+    if (at == NULL)
+        return refusal;
+    at += strlen(hint);
+    return people_send(path, text_of("{'revision': %.*s, 'max_parallel': %u, 'reason': 'r'}",
+                                     (int)strspn(at, "0123456789"), at, day.max_parallel));
 }
 
 static void steer_settings(void)

@@ -293,6 +293,39 @@ static void settings_are_undone_first(void)
     undo_both(false);
 }
 
+/* 1.1 passes its probe, but fails its requests with value 2. */
+static void rollback_resumes_once_its_first_host_is_repaired(void)
+{
+    begin_beside_code(true);
+    complete_value();
+    roll_back("");
+    for (uint32_t second = 0; count_serving(1) < fleet.count; second++, pass_seconds(1)) {
+        REQUIRE(second < 300, "rules", "only %u hosts have gone back", count_serving(1));
+        for (uint32_t i = 0; i < fleet.count; i++) {
+            const bool fails = text_same(WEB(i)->keeper.version, "1.1") && worker_value(WEB(i)) == 2;
+            if (fails != (fleet.hosts[i].failing_ms != 0))
+                worker_fail_requests(WEB(i), fails);
+        }
+        if (second == 90)
+            undo_value();
+    }
+    await_completed(1, 300);
+}
+
+static void fix_takes_the_value_that_it_needs(void)
+{
+    open_with_settings(3);
+    day.versions[1].is_outdated = true;
+    for (uint32_t i = 0; i < fleet.count; i++)
+        worker_crash(WEB(i));
+    pass_seconds(30);
+    set_value((struct sim_value){0}, 15);
+    pass_seconds(world_draw(60, 120));
+    (void)people_release((struct sim_version){.needs_value = 2}, true);
+    await_serving(2, 3, 10);
+    await_completed(2, 600);
+}
+
 static void note_second_try_of_a_bad_pair(void)
 {
     static uint64_t hosts;
@@ -734,6 +767,8 @@ void play_settings_rules(void)
         bad_value_is_undone_beneath_a_stopped_change,
         bad_value_is_undone_after_an_innocent_release,
         stalled_rollback_takes_no_host_in_its_restart,
+        rollback_resumes_once_its_first_host_is_repaired,
+        fix_takes_the_value_that_it_needs,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

@@ -164,6 +164,17 @@ static void repaired_first_host_stays_without_contact(void **state)
     EXPECT_AFTER(CANARY_SECONDS + 100, "", true);
 }
 
+static void first_host_that_was_down_stays_without_contact(void **state)
+{
+    (void)state;
+    host.wishes.is_settings_canary = true;
+    host.broken = "with1 ";
+    EXPECT_AFTER(30, "", false);
+    take_turn();
+    host.lost_ms = host.now_ms;
+    EXPECT_AFTER(CANARY_SECONDS + 100, "", true);
+}
+
 static void released_first_host_stays_without_contact(void **state)
 {
     (void)state;
@@ -316,6 +327,7 @@ int main(void)
         cmocka_unit_test_setup(undo_has_no_trial, set_up_settings),
         cmocka_unit_test_setup(first_host_returns_once_it_is_cut_off, set_up_settings),
         cmocka_unit_test_setup(repaired_first_host_stays_without_contact, set_up_settings),
+        cmocka_unit_test_setup(first_host_that_was_down_stays_without_contact, set_up_settings),
         cmocka_unit_test_setup(released_first_host_stays_without_contact, set_up_settings),
         cmocka_unit_test_setup(broken_drain_holds_no_return_up, set_up_settings),
         cmocka_unit_test_setup(short_outage_leaves_the_host_on_the_only_password_that_works, set_up_settings),

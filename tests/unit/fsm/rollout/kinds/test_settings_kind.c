@@ -446,6 +446,20 @@ static void repeated_job_overrides_neither_a_stop_nor_an_undo(void **state)
     (void)set_pool(7, "");
 }
 
+static void repeated_job_replaces_no_correction(void **state)
+{
+    (void)state;
+    (void)complete_pool(5);
+    for (uint32_t try = 0; try < 2; try++) { /* with nothing in between, its cause may have been fixed */
+        (void)set_pool(6, "");
+        end_order((uint32_t)(*await_turns(30) - '0'), RETURNS);
+        assert_string_equal(await_turns(60), "");
+        assert_true(find_restart(NULL).is_rolled_back);
+    }
+    (void)set_pool(7, "");
+    assert_result(SET_POOL(""), RESULT_NEEDS_OVERRIDE);
+}
+
 #define UNDO(more) run(fixture, "settings.undo", "{\"artifact\": \"web\", \"reason\": \"r\"" more "}")
 
 static void undone_revision_is_stored_until_another_completes(void **state)
@@ -491,6 +505,10 @@ static void undo_of_a_repair_needs_its_number(void **state)
     end_order(0, ARRIVES);
     assert_true(poll_host(0));
     assert_result(UNDO(""), RESULT_NEEDS_OVERRIDE);
+    assert_true(find_restart(NULL).has_met_trouble); /* so `status` doesn't blame it for the earlier errors */
+    (void)end_all_orders();
+    assert_null(read_scope().pending);
+    assert_result(UNDO(""), RESULT_NEEDS_OVERRIDE);
     assert_result(UNDO(", \"revision\": 2"), RESULT_CREATED);
 }
 
@@ -515,6 +533,7 @@ int main(void)
         START_TEST(failed_correction_leaves_the_hosts_of_the_unfinished_change),
         START_TEST(crashes_with_it_are_no_excuse_for_the_first_host),
         START_TEST(repeated_job_overrides_neither_a_stop_nor_an_undo),
+        START_TEST(repeated_job_replaces_no_correction),
         START_TEST(undone_revision_is_stored_until_another_completes),
         START_TEST(completed_revision_is_undone_only_once_a_later_change_has_stopped),
         START_TEST(undo_of_a_repair_needs_its_number),

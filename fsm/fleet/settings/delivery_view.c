@@ -2,6 +2,7 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "fsm/fleet/host_status.h"
 #include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/turns/standing.h"
 #include "fsm/sealed.h"
@@ -100,13 +101,15 @@ static bool deliver_ordered(struct view *view, const struct host *host, const ch
     return add_revision(view, &scope, revision, arena, out);
 }
 
-/* The host has had its turn, and serves with neither revision. A new version may need the pending one, and can't get it otherwise. */
-static bool is_down_on_both(const struct host *host, const struct host_artifact *row,
-                            const struct restart *change)
+/* The host serves with neither revision, and a release has offered it another version since. That may need the pending one, and can't
+ * get it otherwise. */
+static bool may_need_pending(const struct host *host, const struct host_artifact *row,
+                             const struct restart *change)
 {
-    return !change->request.is_undo && text_same(row->start.plan_id, change->restart_id) &&
-           row->start.has_ended && row->start.outcome != HOST_RESTARTED &&
-           standing_last(host, row) == STANDING_DOWN;
+    const struct host_start *start = &row->start;
+    return !change->request.is_undo && text_same(start->plan_id, change->restart_id) && start->has_ended &&
+           start->outcome != HOST_RESTARTED && standing_last(host, row) == STANDING_DOWN &&
+           host_row_has_offer(row) && row->offered_ms > start->given_ms;
 }
 
 static bool comes_with_offer(struct reader reader, const struct host *host, const struct host_artifact *row,
@@ -115,7 +118,7 @@ static bool comes_with_offer(struct reader reader, const struct host *host, cons
     struct restart change;
     return reader_meta(reader)->level >= LEVEL_8 && row != NULL && scope->pending != NULL &&
            settings_find_restart(reader, scope, arena, &change) &&
-           (row->action == HOST_REVERT ? change.joins_rollback : is_down_on_both(host, row, &change)) &&
+           (row->action == HOST_REVERT ? change.joins_rollback : may_need_pending(host, row, &change)) &&
            settings_hinder_turn(reader, &change.request, host, arena) == NULL;
 }
 

@@ -214,11 +214,14 @@ static bool needs_way_back_now(const struct slots *slots, const struct seat *sea
            start_host_is_hopeless(slots->seats);
 }
 
-/* A host that is passed over leaves unproven settings. One that only fails as before keeps those that serve elsewhere. */
+/* A host that is passed over leaves unproven settings, also if an offer has brought them again. One that only fails as before keeps those that serve elsewhere. */
 static bool must_return_once(const struct seats *seats, const struct seat *seat)
 {
-    return seat->node.start.returns == 0 && !(start_is_excused(seat) && start_host_stays_sick(seat) &&
-                                              standing_last(&seats->host, seats->row) == STANDING_UP);
+    const bool has_them_again =
+        seats->row->offered_ms > seats->row->start.given_ms && seat_has_arrived(seats, seat);
+    return (seat->node.start.returns == 0 || has_them_again) &&
+           !(start_is_excused(seat) && start_host_stays_sick(seat) &&
+             standing_last(&seats->host, seats->row) == STANDING_UP);
 }
 
 void starts_give_order(struct slots *slots)

@@ -69,7 +69,7 @@ PINNED_WITH_SETTINGS = {
     "old_errors_stay_out_of_the_window": "sim-whole --scenario sick-day --minutes 1 --seeds 17995440990001..17995440990001",
     "empty_canary_stands_in_for_a_full_budget": "sim-whole --scenario sick-day --minutes 1 --seeds 17995440990371..17995440990371",
     "slow_checks_take_turns_in_a_rollback": "sim-whole --scenario sick-day --minutes 1 --seeds 17995440990472..17995440990472",
-    "retry_brings_no_pending_settings": "sim-whole --scenario sick-day --minutes 1 --seeds 17995534920238..17995534920238",
+    "full_disk_fails_the_only_return": "sim-whole --scenario sick-day --minutes 1 --seeds 17995534920238..17995534920238",
     "raise_meets_a_host_with_a_slot": "sim-whole --scenario bad-day --minutes 2 --seeds 17995464240101..17995464240101",
     "lone_host_keeps_trying_both": "sim-whole --scenario settings-rules --seeds 115..115",
     "harm_shows_as_a_restart_ends": "sim-whole --scenario sick-day --minutes 1 --seeds 2027016524..2027016524",

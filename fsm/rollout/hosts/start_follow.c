@@ -214,14 +214,25 @@ static bool needs_way_back_now(const struct slots *slots, const struct seat *sea
            start_host_is_hopeless(slots->seats);
 }
 
-/* A host that is passed over leaves unproven settings, also if an offer has brought them again. One that only fails as before keeps those that serve elsewhere. */
+/* A host that is passed over leaves unproven settings. One that only fails as before keeps those that serve elsewhere. */
 static bool must_return_once(const struct seats *seats, const struct seat *seat)
 {
-    const bool has_them_again =
-        seats->row->offered_ms > seats->row->start.given_ms && seat_has_arrived(seats, seat);
-    return (seat->node.start.returns == 0 || has_them_again) &&
-           !(start_is_excused(seat) && start_host_stays_sick(seat) &&
-             standing_last(&seats->host, seats->row) == STANDING_UP);
+    return seat->node.start.returns == 0 && !(start_is_excused(seat) && start_host_stays_sick(seat) &&
+                                              standing_last(&seats->host, seats->row) == STANDING_UP);
+}
+
+/* A return can fail without touching anything, as on a full disk. A host in no stage has no timer, so the plan looks again. */
+static bool must_return_again(const struct slots *slots, struct seat *seat, struct wanted_start wish)
+{
+    const struct seats *seats = slots->seats;
+    struct plan_budget *budget = &seat->plan->budget;
+    if (seat->node.stage != PLAN_STAGE_NONE || seat->node.state != NODE_FAILED ||
+        !seat_has_arrived(seats, seat) || standing_of(&seats->host, seats->row) != STANDING_DOWN ||
+        (wish.move == START_STAY && wish.later_ms == 0))
+        return false;
+    budget->look_ms =
+        plan_earlier(budget->look_ms, slots->apply->time_ms + amount_max(wish.later_ms, BUDGET_ANSWER_MS));
+    return true;
 }
 
 void starts_give_order(struct slots *slots)
@@ -246,7 +257,9 @@ void starts_give_order(struct slots *slots)
         if (!seat->is_member || (start_has_order(seats, seat) && !seats->row->holds_restart) ||
             standing_of(&seats->host, seats->row) == STANDING_DRAINED)
             continue;
-        const enum start_move move = start_find_wish(slots, seat).move;
+        const struct wanted_start wish = start_find_wish(slots, seat);
+        const enum start_move move = wish.move;
+        const bool returns_again = must_return_again(slots, seat, wish);
         if (move == START_IN_TURN && needs_way_back_now(slots, seat)) {
             start_note_way_back(slots, seat);
             send_without_turn(slots, seat, START_BACK);
@@ -254,7 +267,8 @@ void starts_give_order(struct slots *slots)
             give_turn(slots, seat);
         else if (move == START_BACK && !seat->node.start.has_way_back)
             seat->plan->guard.score.detail.signs.cross_check = CROSS_ABANDONED;
-        else if (move != START_STAY && (seat->node.stage != PLAN_STAGE_NONE || must_return_once(seats, seat)))
+        else if (move != START_STAY &&
+                 (seat->node.stage != PLAN_STAGE_NONE || must_return_once(seats, seat) || returns_again))
             send_without_turn(slots, seat, move);
     }
 }

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "fsm/fleet/stored/restart_record.h"
-#include "fsm/rollout/gates/start_gate.h"
 #include "fsm/rollout/kinds/kinds.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"

@@ -28,13 +28,6 @@ bool start_plan_leaves_unfinished(const struct plan *plan)
     return plan->start.is_undo && !plan->start.is_new;
 }
 
-bool start_plan_joins_rollback(const struct plan *plan)
-{
-    const struct plan_start *start = &plan->start;
-    return (start->is_undo && start->phase == RESTART_RUNNING && plan->current > 0) ||
-           (start->needed_ms != 0 && start->is_cure && plan_is_offering(plan));
-}
-
 bool start_plan_watches(const struct plan *plan, const struct plan_node *node)
 {
     return plan_is_under_way(plan) || (plan->phase == PLAN_COMPLETED && node->stage != PLAN_STAGE_NONE &&

@@ -13,8 +13,6 @@ struct start_stand start_plan_judge(const struct plan *plan, uint64_t now_ms);
 
 /** Is the plan the undo of a revision that never completed? If so, the plan's end deletes that revision. */
 bool start_plan_leaves_unfinished(const struct plan *plan);
-/** Do hosts get its revision with a rollback? The earlier version may need that of an undo, or one without which it has failed. */
-bool start_plan_joins_rollback(const struct plan *plan);
 /** Does the plan still send this host back if it fails? A completed plan does so until an operator has
  * resumed it past the host. */
 bool start_plan_watches(const struct plan *plan, const struct plan_node *node);

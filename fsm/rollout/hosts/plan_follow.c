@@ -8,7 +8,6 @@
 #include "fsm/fleet/host_guess.h"
 #include "fsm/fleet/host_status.h"
 #include "fsm/rollout/gates/gates.h"
-#include "fsm/rollout/gates/start_gate.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/hosts/starts.h"

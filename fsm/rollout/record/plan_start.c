@@ -2,6 +2,7 @@
 
 #include "base/host_facts.h"
 #include "fsm/fleet/host.h"
+#include "fsm/rollout/record/record.h"
 
 const char *const restart_phase_names[RESTART_PHASE_COUNT] = {"running", "stopped", "completed"};
 
@@ -80,3 +81,10 @@ static const struct field node_fields[] = {
     ROW(node_start, had_second_try, FIELD_BOOL),
 };
 const struct schema node_start_schema = SCHEMA("plan node's start", struct node_start, node_fields);
+
+bool start_plan_joins_rollback(const struct plan *plan)
+{
+    const struct plan_start *start = &plan->start;
+    return (start->is_undo && start->phase == RESTART_RUNNING && plan->current > 0) ||
+           (start->needed_ms != 0 && start->is_cure && plan_is_offering(plan));
+}

@@ -117,3 +117,7 @@ struct node_start {
 };
 
 extern const struct schema plan_start_schema, node_start_schema;
+
+struct plan;
+/** Do hosts get its revision with a rollback? The earlier version may need that of an undo, or one without which it has failed. */
+bool start_plan_joins_rollback(const struct plan *plan);

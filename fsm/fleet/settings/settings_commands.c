@@ -593,7 +593,7 @@ static bool permit_blind_undo(const struct change *self)
     if (self->request->number != 0 || self->history.count == 0 ||
         !settings_find_restart(apply_reader(apply), &self->scope, apply->arena, &newest) ||
         !newest.is_repair || newest.request.is_undo ||
-        !text_same(newest.request.revision, self->history.notes[0].id))
+        revision_time_ms(newest.request.revision) < newest.started_ms) /* it only applies an earlier change */
         return true;
     const uint64_t number = self->history.notes[0].number;
     apply_refuse(

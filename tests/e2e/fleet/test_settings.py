@@ -155,7 +155,7 @@ def test_freeze_stops_a_change_but_no_undo():
         assert "DISABLE_NEW freezes it" in change.result() and shop.passwords() == [NEW, OLD]
         shop.run("settings", "undo", "shop", *PROD, "--prove", "1s")
         assert shop.passwords() == [OLD] * 2
-        shop.set_password(NEW, "--despite", "DISABLE_NEW")
+        shop.set_password(NEW, "--despite", "DISABLE_NEW,withdrawn")
         assert shop.passwords() == [NEW] * 2
 
 

@@ -135,7 +135,7 @@ static void follow_proof(const struct slots *slots, struct seat *seat)
     seat->changed |= plan_proof_set_timer(slots->apply, plan, node, later_ms != 0 ? now_ms + later_ms : 0);
 }
 
-/* Has a rollback failed on the change's first host before its turn, or on another host after this one had gone back? */
+/* Was the change's first host hopeless during a rollback, or has that failed on another host after this one had gone back? */
 static bool was_rollback_stuck(const struct seats *seats, const struct plan *change)
 {
     for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++) {

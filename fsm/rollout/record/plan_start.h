@@ -66,12 +66,10 @@ struct plan_start {
     bool is_undo, despite_adopted;
     bool is_automatic; /* the plan follows a rollback */
 
-    bool has_users;    /* the plan has met a host on which a version has served */
-    bool is_cure;      /* the first host has a good rate */
-    bool was_hopeless; /* the first host was down, or failed nearly all requests, before its turn */
-    bool is_repair;    /* both `is_cure` and `was_hopeless` hold */
-    bool
-        frees_rollback; /* a rollback has failed without the revision, and the first host has served with both */
+    bool has_users;        /* the plan has met a host on which a version has served */
+    bool is_cure;          /* the first host has a good rate */
+    bool was_hopeless;     /* the first host was down, or failed nearly all requests, before its turn */
+    bool is_repair;        /* both `is_cure` and `was_hopeless` hold */
     bool has_met_trouble;  /* the first host was failing requests before its turn */
     bool was_outage;       /* and no peer did better */
     uint64_t recovered_ms; /* since when a peer does better after such an outage; 0: none does */

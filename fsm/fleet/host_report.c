@@ -327,8 +327,9 @@ static void take_restart_ends(struct apply *apply, struct host *host, const stru
             continue;
         row->start.has_ended = changed[i] = true;
         row->start.ended_ms = apply->time_ms;
-        if (row->evidence.healthy_ms !=
-            0) /* a quick restart shows in no report, and the proof is the new worker's */
+        /* A quick restart shows in no report, and the proof is the new worker's. A failed order may have touched nothing. */
+        if (row->evidence.healthy_ms != 0 &&
+            (told->restart.outcome == HOST_RESTARTED || row->evidence.process == 0))
             row->evidence.healthy_ms = apply->time_ms;
         row->start.outcome = told->restart.outcome;
         row->start.detail = told->restart.detail;

@@ -74,6 +74,15 @@ PINNED_WITH_SETTINGS = {
     "lone_host_keeps_trying_both": "sim-whole --scenario settings-rules --seeds 115..115",
     "harm_shows_as_a_restart_ends": "sim-whole --scenario sick-day --minutes 1 --seeds 2027016524..2027016524",
     "tries_of_settings_hide_a_stall": "sim-whole --scenario sick-day --minutes 1 --seeds 81..81",
+    "replaced_settings_never_came_up": "sim-whole --scenario sick-day --minutes 1 --seeds 17995534920490..17995534920490",
+    "retries_take_both_revisions": "sim-whole --scenario sick-day --minutes 1 --seeds 17995534920785..17995534920785",
+    "full_disk_fails_an_undo": "sim-whole --scenario sick-day --minutes 1 --seeds 17995540810022..17995540810022",
+    "acknowledgement_passes_no_down_host": "sim-whole --scenario sick-day --minutes 1 --seeds 17995540810540..17995540810540",
+    "first_version_awaits_a_correction": "sim-whole --scenario sick-day --minutes 1 --seeds 17995540810593..17995540810593",
+    "wave_meets_a_host_in_its_restart": "sim-whole --scenario sick-day --minutes 1 --seeds 17995647130341..17995647130341",
+    "offline_host_that_we_stopped_counts": "sim-whole --scenario bad-day --minutes 2 --seeds 17995464240163..17995464240163",
+    "failed_order_renews_no_crash_loop": "sim-whole --scenario bad-day --minutes 2 --seeds 17995588480404..17995588480404",
+    "passed_over_host_finds_no_slot": "sim-whole --scenario bad-day --minutes 2 --seeds 17995588480226..17995588480226",
 }
 FIXED = {
     "few_seeds": "sim --seeds 1..8 --minutes 1",

@@ -101,25 +101,41 @@ static bool deliver_ordered(struct view *view, const struct host *host, const ch
     return add_revision(view, &scope, revision, arena, out);
 }
 
-/* The host serves with neither revision, and a release has offered it another version since. That may need the pending one, and can't
- * get it otherwise. */
-static bool may_need_pending(const struct host *host, const struct host_artifact *row,
-                             const struct restart *change)
+static bool is_down_on_both(const struct host *host, const struct host_artifact *row,
+                            const struct restart *change)
 {
     const struct host_start *start = &row->start;
     return !change->request.is_undo && text_same(start->plan_id, change->restart_id) && start->has_ended &&
-           start->outcome != HOST_RESTARTED && standing_last(host, row) == STANDING_DOWN &&
-           host_row_has_offer(row) && row->offered_ms > start->given_ms;
+           start->outcome != HOST_RESTARTED && standing_last(host, row) == STANDING_DOWN;
 }
 
-static bool comes_with_offer(struct reader reader, const struct host *host, const struct host_artifact *row,
-                             const struct settings_scope *scope, struct arena *arena)
+/* A new version may need the pending revision, which a host that is down on both can't get otherwise. Its retries take both in turns.
+ * The parity of an attempt's bits has no period, so each of its versions meets each revision.
+ * @return NULL: the offer brings none */
+static const char *find_revision_of_offer(struct reader reader, const struct host *host,
+                                          const struct host_told *now, const struct settings_scope *scope,
+                                          struct arena *arena)
 {
+    const struct host_artifact *row = host_artifact(host, scope->artifact);
     struct restart change;
-    return reader_meta(reader)->level >= LEVEL_8 && row != NULL && scope->pending != NULL &&
-           settings_find_restart(reader, scope, arena, &change) &&
-           (row->action == HOST_REVERT ? change.joins_rollback : may_need_pending(host, row, &change)) &&
-           settings_hinder_turn(reader, &change.request, host, arena) == NULL;
+    if (reader_meta(reader)->level < LEVEL_8 || row == NULL ||
+        !settings_find_restart(reader, scope, arena, &change) ||
+        settings_hinder_turn(reader, &change.request, host, arena) != NULL)
+        return NULL;
+    if (row->action == HOST_REVERT && change.joins_rollback)
+        return scope->pending;
+    if (!is_down_on_both(host, row, &change))
+        return NULL;
+    if (now == NULL || !now->facts.wants_retry)
+        return row->action != HOST_REVERT && host_row_has_offer(row) && row->offered_ms > row->start.given_ms
+                   ? scope->pending
+                   : NULL;
+    if (!__builtin_parityll(now->facts.attempt))
+        return scope->pending;
+    return settings_find_obstacle(reader, scope, scope->has_secrets, host, now->revision, arena) ==
+                   SETTINGS_UNHINDERED
+               ? revision_or_none(scope->completed)
+               : NULL;
 }
 
 bool settings_deliver(struct view *view, const struct host *host, const char *artifact,
@@ -132,8 +148,11 @@ bool settings_deliver(struct view *view, const struct host *host, const char *ar
                deliver_ordered(view, host, artifact, ordered, arena, out);
     struct settings_need need = settings_find_need(view_reader(view), host, artifact, held, arena);
     const struct host_artifact *row = host_artifact(host, artifact);
-    if (has_offer && comes_with_offer(view_reader(view), host, row, &need.scope, arena))
-        need.revision = revisions_are_same(held, need.scope.pending) ? NULL : need.scope.pending;
+    const char *offered = has_offer && need.scope.pending != NULL
+                              ? find_revision_of_offer(view_reader(view), host, now, &need.scope, arena)
+                              : NULL;
+    if (offered != NULL)
+        need.revision = revisions_are_same(held, offered) ? NULL : offered;
     if (settings_have_failed(row, need.revision))
         need.revision = NULL; /* outside a turn, it would have no way back */
     if (!has_offer && (now == NULL || text_same(now->version, HOST_NO_VERSION)))

@@ -508,6 +508,8 @@ bool plan_recover_with(struct apply *apply, struct plan *plan, const struct plan
         plan->retried_ms = plan_moment(apply);
         verdict->promoted = plan_advance(apply, plan) > 0;
     } else if (request->strategy == RECOVER_SKIP_FAILED) {
+        if (budget_applies(plan) && apply->level >= LEVEL_8)
+            plan->budget.excused_ms = plan_moment(apply);
         plan_skip(apply, plan);
     } else {
         uint32_t budget = PLAN_WAVE_NODES_MAX;

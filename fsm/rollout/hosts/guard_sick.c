@@ -79,6 +79,18 @@ static bool may_have_failed_for_settings(const struct seats *seats, const struct
            !text_same(start->plan_id, seat->plan->plan_id);
 }
 
+/* No other version has run on the host, and the settings that it has are being corrected because hosts are down on them. */
+static bool awaits_correction(const struct seats *seats, const struct seat *seat)
+{
+    for (const struct seat *other = seats->all + seats->count; other < seats->all + seats->total; other++)
+        if (other->there && other->node.state == NODE_PENDING && other->plan->start.is_new &&
+            other->plan->start.was_hopeless && plan_is_offering(other->plan) &&
+            plan_is_under_way(other->plan))
+            return !plan_orders_starts(seat->plan) && seats->row->evidence.ran_count <= 1 &&
+                   seat_has_arrived(seats, seat) && seats->row->evidence.crashes >= EVIDENCE_EXITS_MAX;
+    return false;
+}
+
 /* Its old worker serves on, but the last version that has worked elsewhere didn't start there either. */
 static bool hides_its_fault(const struct seats *seats, const struct seat *seat)
 {
@@ -95,7 +107,8 @@ static bool was_sick_before(const struct seats *seats, const struct seat *seat)
     const struct plan *plan = seat->plan;
     if (seat->node.state == NODE_FAILED && seat->node.budget.failed_while_sick)
         return true;
-    if (applies(seats, plan) && !plan->artifact.no_rollback && is_untested_machine(seats, seat))
+    if (applies(seats, plan) && !plan->artifact.no_rollback &&
+        (is_untested_machine(seats, seat) || awaits_correction(seats, seat)))
         return true;
     return applies(seats, plan) && (plan->current > 0 || !plan->artifact.no_rollback) && can_be_sick(seats) &&
            seats->row->harmed == NULL &&

@@ -118,8 +118,10 @@ static void close_budget(struct apply *apply, const struct lineup *self, struct 
     slots_review_spared(apply, plan);
     const bool seeks_canary =
         plan_is_guarded(plan) && plan->phase == PLAN_ACTIVE && plan->guard.canary == NULL;
+    const bool may_owe_return = plan_orders_starts(plan) && plan->outside.state[NODE_FAILED] > 0;
     if (budget_count_switching(plan) + budget_count_unserved(plan) + budget->slots[SLOT_PREPARING] == 0 &&
-        plan->one_per == NULL && budget->spared == NULL && !seeks_canary && budget->doubted_ms == 0)
+        !may_owe_return && plan->one_per == NULL && budget->spared == NULL && !seeks_canary &&
+        budget->doubted_ms == 0)
         budget->look_ms = 0;
     budget->wary_ms = apply->time_ms < budget->wary_ms ? budget->wary_ms : 0;
     budget->look_ms = plan_earlier(budget->look_ms, budget->wary_ms);

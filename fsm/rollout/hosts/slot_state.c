@@ -442,6 +442,14 @@ static bool delays_repairs(const struct slots *self)
             (plan->start.is_cure && self->apply->time_ms >= read_order(self).given_ms + BUDGET_ANSWER_MS));
 }
 
+/* An earlier turn has taken the host down. It counts until it is silent, although it can't begin this one. */
+static bool is_still_out(const struct slots *self)
+{
+    const struct node_budget *own = &self->holder->node.budget;
+    return self->apply->level >= LEVEL_8 && own->had_no_stake && !own->was_down &&
+           standing_of(&self->seats->host, self->seats->row) == STANDING_DOWN;
+}
+
 static enum slot find_next_slot(const struct slots *self)
 {
     const struct seats *seats = self->seats;
@@ -470,7 +478,9 @@ static enum slot find_next_slot(const struct slots *self)
                                                                        : SLOT_SWITCHING;
     if (slot == SLOT_RECALLED)
         return find_slot_after_recall(self, has_begun);
-    return has_offer && !has_begun ? SLOT_AWAY : find_silent_slot(self->holder);
+    if (!has_offer || has_begun)
+        return find_silent_slot(self->holder);
+    return is_still_out(self) ? SLOT_DOWN : SLOT_AWAY;
 }
 
 /* A host that has served since its switch is out again when it fails, until the operation ends. An offer without a slot was made

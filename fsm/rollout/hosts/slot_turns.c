@@ -92,19 +92,24 @@ static bool is_in_turn_of_rollback(const struct slots *self)
 }
 
 /* The same goes for a host that a restart has just stopped. Until it serves again, it couldn't return from a destination that doesn't
- * start. */
+ * start. Meanwhile it holds the place of the rollback's canary, or the wave would ask for it without a pause. */
 static bool is_between_workers(const struct slots *self, const struct seat *seat)
 {
     struct plan_budget *budget = &seat->plan->budget;
-    if (find_slot(self) != SLOT_SWITCHING || !plan_orders_starts(self->holder->plan) ||
-        self->holder->node.budget.was_down || !plan_is_withdrawn(seat->plan) || budget->arrived_ms != 0 ||
-        !budget_is_limited(seat->plan, seat->node.stage))
+    const char *host_id = self->seats->host.host_id;
+    if (!plan_is_withdrawn(seat->plan) || budget->arrived_ms != 0 || self->apply->level < LEVEL_8 ||
+        self->seats->row == NULL || self->holder == seat || !budget_is_limited(seat->plan, seat->node.stage))
         return false;
     const uint64_t until_ms = self->seats->row->start.given_ms + BUDGET_ANSWER_MS;
-    if (self->apply->time_ms >= until_ms)
-        return false;
-    budget->look_ms = plan_earlier(budget->look_ms, until_ms);
-    return true;
+    const bool is_between = find_slot(self) == SLOT_SWITCHING && plan_orders_starts(self->holder->plan) &&
+                            !self->holder->node.budget.was_down && self->apply->time_ms < until_ms;
+    if (budget->canary == NULL || text_same(budget->canary, host_id)) {
+        budget->canary = is_between ? arena_printf(seat->plan->arena, "%s", host_id) : NULL;
+        budget->canary_ms = is_between ? until_ms : 0;
+    }
+    if (is_between)
+        budget->look_ms = plan_earlier(budget->look_ms, until_ms);
+    return is_between;
 }
 
 struct turn slots_judge_turn(const struct slots *self, const struct seat *seat, enum turn_asker asker)

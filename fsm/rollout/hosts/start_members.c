@@ -117,8 +117,9 @@ bool start_holds_replaced_failure(const struct seats *seats, const struct plan *
 {
     const struct host_artifact *row = seats->row;
     return plan->start.replaced != NULL && text_same(row->told.revision, plan->start.replaced) &&
-           text_same(row->start.revision, plan->start.replaced) && row->start.has_ended &&
-           row->start.outcome != HOST_RESTARTED;
+           text_same(row->start.revision, plan->start.replaced) &&
+           (row->start.has_ended ? row->start.outcome != HOST_RESTARTED
+                                 : standing_is_down(&seats->host, row));
 }
 
 /* A host may have returned from the completed revision, or may still have production's revision before its

@@ -244,7 +244,7 @@ void plan_skip(struct apply *apply, struct plan *plan)
         plan->guard.rehearsal = REHEARSAL_SKIPPED;
         return;
     }
-    if (budget_applies(plan))
+    if (budget_applies(plan) && apply->level < LEVEL_8)
         plan->budget.excused_ms = plan_moment(apply);
     plan->halted = false;
     if (plan->phase == PLAN_COMPLETED)

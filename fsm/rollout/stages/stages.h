@@ -29,7 +29,7 @@ uint32_t plan_advance(struct apply *apply, struct plan *plan);
 bool plan_skip_permit(struct apply *apply, const struct plan *plan);
 /** The same question, for views. */
 bool plan_may_skip(const struct plan *plan);
-/** Leaves the current stage behind, whatever its gates say. */
+/** Leaves the current stage behind, whatever its gates say. Hosts that are down still count against its budget. */
 void plan_skip(struct apply *apply, struct plan *plan);
 /** Unlike a skip, this leaves the canary's other gates in force. */
 void plan_accept_comparison(struct apply *apply, struct plan *plan);

@@ -7,11 +7,12 @@
 
 static enum start_move move_after_failure(const struct start_picture *host)
 {
-    if (!host->is_open || !host->has_way_back)
+    if (!host->is_open)
         return START_STAY;
-    if (host->has_arrived)
-        return host->is_hopeless || host->returns < WANTED_RETURNS_MAX ? START_BACK : START_STAY;
-    return host->is_hopeless ? START_AGAIN : START_STAY;
+    if (!host->has_arrived)
+        return host->is_hopeless ? START_AGAIN : START_STAY;
+    return host->has_way_back && (host->is_hopeless || host->returns < WANTED_RETURNS_MAX) ? START_BACK
+                                                                                           : START_STAY;
 }
 
 struct wanted_start wanted_revision(const struct start_picture *host)

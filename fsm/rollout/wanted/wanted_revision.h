@@ -11,7 +11,7 @@
 #define WANTED_RETURNS_MAX 3u
 
 struct start_picture {
-    bool is_open; /* the plan still watches this host */
+    bool is_open; /* the plan brings a revision, and still watches this host */
     bool has_arrived, has_failed;
     bool has_way_back;
     bool is_sent_back;  /* the host is sent back for a cross-check */

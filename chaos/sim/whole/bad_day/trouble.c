@@ -77,6 +77,7 @@ static void set_host_trouble(struct sim_host *host, enum host_trouble trouble)
     struct sim_program *program = &host->programs[PROGRAM_WEB];
     if (host->gone)
         return;
+    way_up_note_service(); /* a change may have ended since the last look */
     world_note("host-trouble", WORLD_OUTSIDE, (uint64_t)(host - fleet.hosts), trouble);
     host->is_disk_full = trouble == FULL_DISK;
     host->has_read_errors = trouble == READ_ERRORS;

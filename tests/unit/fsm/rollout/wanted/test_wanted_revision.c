@@ -55,7 +55,7 @@ static void host_that_is_down_keeps_trying_at_a_pace(void **state)
         if (!host.has_failed || !host.is_hopeless)
             continue;
         const struct wanted_start wish = wanted_revision(&host);
-        const bool may_try = host.is_open && host.has_way_back,
+        const bool may_try = host.is_open && (host.has_way_back || !host.has_arrived),
                    is_due = host.rested_ms == RESCUE_PATIENCE_MS || (host.has_arrived && host.returns == 0);
         assert_int_equal(wish.move != START_STAY, may_try && is_due);
         assert_int_equal(wish.later_ms, may_try && !is_due);

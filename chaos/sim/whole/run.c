@@ -59,6 +59,7 @@ static const struct scenario {
     {"situations", play_situation, 0},
     {"rules", play_rules, 0},
     {"settings-rules", play_settings_rules, 0},
+    {"settings-outages", play_settings_outages, 0},
     {"explore", play_explore, 0},
     {"explore-settings", play_explore_settings, 0},
     {"cross-check", play_cross_check, 0},

@@ -78,6 +78,8 @@ void play_rules(void);
 
 /* bad_day/settings_rules.c */
 void play_settings_rules(void);
+/* bad_day/settings_outages.c */
+void play_settings_outages(void);
 
 /* bad_day/explore.c */
 void play_explore(void);

@@ -584,6 +584,13 @@ static void keep_output(const struct host_artifact *row, struct seat *seat)
     seat->changed = true;
 }
 
+static bool has_begun_switch(const struct party *self, const struct seat *seat)
+{
+    const struct host_artifact *row = self->seats.row;
+    return row != NULL && version_same(row->told.facts.next, seat->plan->artifact.version) &&
+           row->told.facts.activity == ACTIVITY_SWITCHING;
+}
+
 static void seat_idle(struct party *self, struct seat *seat)
 {
     const struct wanted *wanted = &self->wanted;
@@ -601,6 +608,8 @@ static void seat_idle(struct party *self, struct seat *seat)
     if (wanted_taken_back(plan) || node->state == NODE_REVERT_OFFERED) { /* also if hosts may stay since */
         if (node->ran && node->state != NODE_REVERTED)
             node->version = self->seats.is.on; /* where the rollback has led */
+        node->was_cut_short |=
+            self->apply->level >= LEVEL_8 && node->state == NODE_OFFERED && has_begun_switch(self, seat);
         keep_output(self->seats.row, seat);
         seat_move(self, seat, find_state_after_leaving(self, seat));
         if (self->slots.applies && node->state == NODE_REVERTED)

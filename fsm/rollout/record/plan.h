@@ -446,6 +446,8 @@ struct plan_node {
     const char *output; /* the last lines of the version, which it has left in a rollback */
     /* Since level 8: */
     bool is_shielded; /* from the monitor: its errors are another plan's, or older than its repair */
+    bool
+        was_cut_short; /* it had begun to switch when the plan was rolled back, so the version may have served unseen */
     struct node_start start;
 };
 

@@ -82,7 +82,7 @@ static bool must_abort(const struct seats *seats, const struct host_facts *facts
            (!seats->is.has_nothing || (to->uninstalls && !to->may_be_innocent));
 }
 
-/* Every third try is for the completed version, because that of an open plan may never start. */
+/* The newest open plan's version may never start. So it takes turns with an open one that has served there, and with the completed one. */
 static void add_retry(const struct seats *seats, const struct host_facts *facts, struct arena *arena,
                       struct plan_wish *wish)
 {
@@ -90,9 +90,13 @@ static void add_retry(const struct seats *seats, const struct host_facts *facts,
     struct wanted_host is = seats->is;
     is.on = installed;
     is.has_nothing = installed == NULL;
-    const struct wanted_plan *plan = wanted_find_retry(seats->plans, seats->count, &is, true);
-    if (plan == NULL || facts->attempt == 0 || facts->attempt % 3 != 0)
-        plan = wanted_find_retry(seats->plans, seats->count, &is, false);
+    const struct wanted_plan *plan =
+        wanted_find_retry(seats->plans, seats->count, &is, facts->attempt % RETRY_CHOICES);
+    const bool has_no_choice =
+        plan == NULL || facts->attempt == 0 ||
+        (facts->attempt % RETRY_CHOICES == RETRY_SERVED_OPEN && plan->phase == PLAN_COMPLETED);
+    if (has_no_choice)
+        plan = wanted_find_retry(seats->plans, seats->count, &is, RETRY_ANY_OPEN);
     if (plan == NULL || version_same(plan->version, HOST_NO_VERSION))
         return;
     wish->retry = arena_printf(arena, "%s", plan->version);

@@ -95,7 +95,8 @@ static bool may_have_served(const struct seats *seats, const struct wanted_plan 
 {
     const struct plan *record = seat_of(seats, plan)->plan;
     const bool was_tried = plan->failed_ms != 0 || version_same(record->guard.canary, seats->host.host_id);
-    return plan->ran || (plan->failed_ms != 0 && record->revert.nodes > 0) ||
+    const bool has_begun = plan->failed_ms != 0 || seat_of(seats, plan)->node.was_cut_short;
+    return plan->ran || (has_begun && record->revert.nodes > 0) ||
            (record->level >= LEVEL_8 && was_tried && seats->row != NULL &&
             seats->row->told.facts.failure == FAILURE_CRASH && seats->row->told.failed);
 }

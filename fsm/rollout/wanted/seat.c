@@ -271,7 +271,7 @@ struct wanted seats_find_planned(const struct seats *self, struct arena *arena)
     }
     struct wanted wanted = wanted_version(plans, self->count, &host, true);
     /* It would try a version that it has given up again, whenever nothing serves on it. */
-    const struct wanted_plan *retry = wanted_find_retry(plans, self->count, &host, false);
+    const struct wanted_plan *retry = wanted_find_retry(plans, self->count, &host, RETRY_ANY_OPEN);
     if (retry != NULL && wanted.why == WANTED_RUNS_IT)
         wanted = (struct wanted){.version = retry->version, .by = retry, .why = WANTED_OFFERED};
     wanted.by = wanted.by != NULL ? &self->plans[wanted.by - plans] : NULL;

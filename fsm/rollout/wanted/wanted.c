@@ -469,7 +469,7 @@ struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
 }
 
 const struct wanted_plan *wanted_find_retry(const struct wanted_plan *plans, size_t plan_count,
-                                            const struct wanted_host *host, bool only_completed)
+                                            const struct wanted_host *host, enum retry_choice choice)
 {
     if (host->is_pinned || host->by_hand_ms != 0)
         return NULL;
@@ -481,8 +481,11 @@ const struct wanted_plan *wanted_find_retry(const struct wanted_plan *plans, siz
             continue;
         const bool is_completed = plan->phase == PLAN_COMPLETED;
         const bool has_tried = plan->failed_ms != 0 || plan->had_turn;
-        if (offers_now(plan) && (is_completed ? has_tried || may_have_lost_offer
-                                              : has_tried && !host->has_nothing && !only_completed))
+        const bool is_chosen =
+            choice == RETRY_ANY_OPEN ||
+            (choice == RETRY_SERVED_OPEN && text_is_listed(host->ran, host->ran_count, plan->version));
+        if (offers_now(plan) &&
+            (is_completed ? has_tried || may_have_lost_offer : has_tried && !host->has_nothing && is_chosen))
             return wanted_find_barrier(plans, plan_count, find_origin(plans, plan_count, host),
                                        plan->version) == NULL
                        ? plan

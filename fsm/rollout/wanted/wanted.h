@@ -124,9 +124,11 @@ struct wanted wanted_version(const struct wanted_plan *plans, size_t plan_count,
 /** Is the move a rollback? Then the host gets no trial, and a failure isn't held against the destination. */
 bool wanted_is_rollback(const struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host,
                         const struct wanted *wanted);
+/** Which open plans a retry may choose, beside the completed one. */
+enum retry_choice { RETRY_NO_OPEN, RETRY_ANY_OPEN, RETRY_SERVED_OPEN, RETRY_CHOICES };
 /** The plan whose version a host may try again while nothing serves there. NULL: none */
 const struct wanted_plan *wanted_find_retry(const struct wanted_plan *plans, size_t plan_count,
-                                            const struct wanted_host *host, bool only_completed);
+                                            const struct wanted_host *host, enum retry_choice choice);
 /** Does the host run nothing, or what was taken back; and was that not done by hand since? */
 bool wanted_adrift(const struct wanted_plan *plans, size_t plan_count, const struct wanted_host *host);
 /** May an adopted host go to this version, which a plan from before the recovery brings? Lost plans may have had no_rollback. */

@@ -145,9 +145,12 @@ static bool advises_retry(const char *more)
 
 static bool is_any_host_switching(void)
 {
-    EACH_HOST (host)
-        if (host->broken_below <= fleet.shipped && program_is_switching(&host->programs[PROGRAM_WEB]))
+    EACH_HOST (host) {
+        const struct sim_program *program = &host->programs[PROGRAM_WEB];
+        if (host->broken_below <= fleet.shipped &&
+            (program_is_switching(program) || program->core.state == STATE_RESTART_STARTING))
             return true;
+    }
     return false;
 }
 

@@ -435,6 +435,44 @@ static void undo_is_not_green_although_agents_send_no_windows(void)
     undo_is_not_green_before_its_last_rate();
 }
 
+/* --- versions that have served, and that no plan brings next --- */
+
+static void version_that_served_unseen_is_a_way_up(void)
+{
+    open_fleet(3);
+    (void)people_release((struct sim_version){.start_ms = 5 * SECOND_MS}, true);
+    await_serving(2, 1, 1);
+    struct sim_program *next = WEB(first_stopped == fleet.hosts ? 1 : 0);
+    AWAIT(fleet_number(next->link.version) == 2, 2 * MINUTE_MS, "rules", "the next host doesn't switch");
+    pass_seconds(2);
+    agent_disconnect(next->host, 2 * MINUTE_MS);
+    AWAIT(worker_serves(next), MINUTE_MS, "rules", "the version doesn't come up");
+    day.versions[1].is_outdated = true;
+    roll_back("");
+    pass_seconds(10);
+    have_outage(30);
+    pass_seconds(2 * 60);
+    day.ignores_failures = true;
+    (void)people_release((struct sim_version){.flaw = FLAW_NO_START}, true);
+    AWAIT(worker_serves(next), 20 * MINUTE_MS, "rules",
+          "the host doesn't try the version that has served on it");
+}
+
+static void earlier_open_version_is_a_way_up(void)
+{
+    open_fleet(1);
+    day.prove_seconds = 300;
+    (void)people_release((struct sim_version){0}, true);
+    await_serving(2, 1, 1);
+    day.versions[1].is_outdated = true;
+    trouble_set_outage(OUTAGE_EXITS);
+    pass_seconds(30);
+    (void)people_release((struct sim_version){.flaw = FLAW_NO_START}, true);
+    pass_seconds(60);
+    trouble_set_outage(OUTAGE_NONE);
+    await_serving(2, 1, 10);
+}
+
 void play_rules(void)
 {
     static void (*const rows[])(void) = {
@@ -469,6 +507,8 @@ void play_rules(void)
         undo_is_not_green_before_its_last_rate,
         canary_returns_although_agents_send_no_windows,
         undo_is_not_green_although_agents_send_no_windows,
+        version_that_served_unseen_is_a_way_up,
+        earlier_open_version_is_a_way_up,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

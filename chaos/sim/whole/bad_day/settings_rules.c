@@ -2,93 +2,9 @@
  * moments. Value 1 is on all hosts at the start. */
 #include <string.h>
 
-#include "chaos/sim/whole/bad_day/rule_steps.h"
+#include "chaos/sim/whole/bad_day/settings_steps.h"
 #include "chaos/sim/whole/releases.h"
 #include "chaos/sim/whole/scenarios.h"
-
-/* --- steps --- */
-
-static uint64_t
-    tried[DAY_VERSIONS_MAX]; /* by value: a bit for each host on which a worker has started with it */
-static uint64_t returned;    /* a bit for each host that has had value 2, and then value 1 */
-
-static void note_values(void)
-{
-    truth_update();
-    for (uint32_t i = 0; i < fleet.count; i++) {
-        if (WEB(i)->keeper.status.worker == 0)
-            continue;
-        tried[worker_value(WEB(i))] |= 1ull << i;
-        returned |= worker_value(WEB(i)) == 1 ? tried[2] & 1ull << i : 0;
-    }
-}
-
-static uint32_t count_tried_value(uint32_t value)
-{
-    return (uint32_t)__builtin_popcountll(tried[value]);
-}
-
-static uint32_t count_on_value(uint32_t value)
-{
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < fleet.count; i++)
-        count += worker_serves(WEB(i)) && worker_value(WEB(i)) == value;
-    return count;
-}
-
-static void await_value(uint32_t value, uint32_t hosts, uint64_t seconds)
-{
-    for (const uint64_t end_ms = world.now_ms + seconds * SECOND_MS; count_on_value(value) < hosts;
-         pass_seconds(1))
-        REQUIRE(world.now_ms < end_ms, "rules", "%u hosts serve with value %u after %u s, and %u should",
-                count_on_value(value), value, (uint32_t)seconds, hosts);
-}
-
-static void await_completed(uint32_t value, uint64_t seconds)
-{
-    for (; settings_read_orders().is_unfinished && seconds > 0; seconds--)
-        pass_seconds(1);
-    const struct day_settings orders = settings_read_orders();
-    REQUIRE(!orders.is_unfinished && orders.completed == value, "rules",
-            "the settings should have come to rest on value %u; they have completed %u, and are %s", value,
-            orders.completed, orders.is_unfinished ? "unfinished" : "at rest");
-}
-
-static void set_value(struct sim_value value, uint32_t prove_seconds)
-{
-    day.prove_seconds = prove_seconds;
-    const char *refusal = people_set(value);
-    REQUIRE(refusal == NULL, "rules", "the settings are refused: %s", refusal);
-    day.prove_seconds = 0;
-}
-
-static void undo_value(void)
-{
-    const char *refusal = people_undo_settings();
-    REQUIRE(refusal == NULL, "rules", "the undo of the settings is refused: %s", refusal);
-}
-
-static void complete_value(void)
-{
-    set_value((struct sim_value){0}, 5);
-    await_completed(day.value_count, 120);
-    pass_seconds(70);
-}
-
-static void open_with_settings(uint32_t hosts)
-{
-    fleet.reports_usage = true;
-    open_fleet(hosts);
-    world.after_alarm = note_values;
-    complete_value();
-}
-
-static void expect_rollback(uint64_t seconds)
-{
-    await_completed(1, seconds);
-    REQUIRE(settings_read_orders().is_rolled_back, "rules", "the settings weren't rolled back");
-    await_value(1, fleet.count, 60);
-}
 
 /* --- a first host that fails --- */
 
@@ -155,13 +71,6 @@ static void undo_that_gets_worse_returns(void)
 }
 
 /* --- beside changes of code --- */
-
-static void begin_beside_code(bool old_version_starts)
-{
-    open_with_settings(3);
-    complete_release((struct sim_version){0});
-    day.versions[1].is_outdated = !old_version_starts;
-}
 
 static void expect_change_unharmed(uint32_t version)
 {
@@ -356,16 +265,6 @@ static void expect_no_advice_to_undo(void)
 {
     REQUIRE(!way_out_advises("autonomy settings undo"), "rules",
             "`status` advises taking back the only password that works");
-}
-
-static void revoke_password(bool exits)
-{
-    day.values[1] = (struct sim_value){.is_outdated = exits, .fails_from_ms = exits ? 0 : world.now_ms};
-    for (uint32_t i = 0; i < fleet.count; i++) {
-        WEB(i)->keeper.has_errors = !exits && WEB(i)->keeper.is_up;
-        (exits ? worker_crash : program_wake)(WEB(i));
-    }
-    pass_seconds(world_draw(45, 90));
 }
 
 static void repair_password(void)
@@ -618,12 +517,6 @@ static void late_host_that_fails_returns(void)
 }
 
 /* --- an outage of all hosts --- */
-
-static void fail_requests_everywhere(bool fails)
-{
-    EACH_HOST (host)
-        worker_fail_requests(&host->programs[PROGRAM_WEB], fails);
-}
 
 static void outage_takes_no_change_back(void)
 {

@@ -384,10 +384,11 @@ static void host_retries_without_a_failure_on_record(void **state)
                                          .may_have = true,
                                          .has = true,
                                          .offers = true}};
-    assert_ptr_equal(wanted_find_retry(plans, 2, &(struct wanted_host){.has_nothing = true}, false),
+    assert_ptr_equal(wanted_find_retry(plans, 2, &(struct wanted_host){.has_nothing = true}, RETRY_ANY_OPEN),
                      &plans[1]);
-    assert_ptr_equal(wanted_find_retry(plans, 2, &(struct wanted_host){.on = "0"}, false), &plans[1]);
-    assert_null(wanted_find_retry(plans + 1, 1, &(struct wanted_host){.on = "0"}, false));
+    assert_ptr_equal(wanted_find_retry(plans, 2, &(struct wanted_host){.on = "0"}, RETRY_ANY_OPEN),
+                     &plans[1]);
+    assert_null(wanted_find_retry(plans + 1, 1, &(struct wanted_host){.on = "0"}, RETRY_ANY_OPEN));
 }
 
 static int set_up(void **state)

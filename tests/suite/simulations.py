@@ -82,6 +82,7 @@ PINNED_WITH_SETTINGS = {
     "wave_meets_a_host_in_its_restart": "sim-whole --scenario sick-day --minutes 1 --seeds 17995647130341..17995647130341",
     "offline_host_that_we_stopped_counts": "sim-whole --scenario bad-day --minutes 2 --seeds 17995464240163..17995464240163",
     "failed_order_renews_no_crash_loop": "sim-whole --scenario bad-day --minutes 2 --seeds 17995588480404..17995588480404",
+    "excused_host_stays_so_through_its_tries": "sim-whole --scenario sick-day --minutes 1 --seeds 17995654730334..17995654730334",
     "passed_over_host_finds_no_slot": "sim-whole --scenario bad-day --minutes 2 --seeds 17995588480226..17995588480226",
 }
 FIXED = {

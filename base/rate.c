@@ -2,9 +2,9 @@
 
 #include "base/amount.h"
 
-#define MARK_MS     10000u
+#define MARK_MS     (RATE_WINDOW_MS / 2)
 #define MARK_MAX_MS 120000u
-#define YOUNG_MS    20000u /* the totals of a younger process fit into a window */
+#define YOUNG_MS    RATE_WINDOW_MS /* the totals of a younger process fit into a window */
 #define START_MS    15000u /* long enough that ten seconds of errors are less than three quarters of it */
 #define ERRORS_MIN  10u    /* fewer may be chance */
 

@@ -6,8 +6,9 @@
 
 #include <stdint.h>
 
-#define RATE_REQUESTS_MIN 20u   /* fewer say nothing about a rate */
-#define RATE_FAILING_BPS  2000u /* FAILS_MANY begins above this error rate, in basis points */
+#define RATE_REQUESTS_MIN 20u    /* fewer say nothing about a rate */
+#define RATE_WINDOW_MS    20000u /* at most, while the worker is busy */
+#define RATE_FAILING_BPS  2000u  /* FAILS_MANY begins above this error rate, in basis points */
 
 /** The grade of a window: up to a fifth of its requests have failed, more, or over three quarters. The values are stored. */
 enum failing { FAILS_FEW, FAILS_MANY, FAILS_NEARLY_ALL };

@@ -127,7 +127,9 @@ void report_take_sample(struct unit_report *self, struct rate_meter *meter,
     const bool is_blank = sample->unmeasured[0] && totals.requests == 0;
     self->sample = *sample;
     self->window = (struct rate_counts){0};
-    if (!is_blank)
+    const bool is_between_workers =
+        self->worker.started_ms == 0 && self->doing >= UNIT_SWITCHING; /* the old one may stay */
+    if (!is_blank && !is_between_workers)
         self->window = rate_measure(meter, self->worker.started_ms, totals, now_ms);
 }
 

@@ -245,10 +245,12 @@ static enum unit_state continue_move(struct unit_core *self, const struct unit_e
                      self->revisions.has_left ? "" : "its worker doesn't start with the new settings");
 }
 
-/* No open plan gives such a host another turn. */
+/* No open plan gives such a host another turn, and none reaches a host that has left because it is cut off. */
 static bool must_try_again(const struct unit_core *self, const struct unit_event *event)
 {
     const struct revisions *own = &self->revisions;
+    if (own->has_left && self->report.failing == FAILS_NEARLY_ALL)
+        return true;
     return event->wishes->revision.id[0] && has_failed_here(own, event->wishes->revision.id) &&
            own->error_limit_bps == 0 &&
            (retry_finds_it_down(self, event->now_ms) || self->report.failing == FAILS_NEARLY_ALL);

@@ -83,6 +83,8 @@ PINNED_WITH_SETTINGS = {
     "offline_host_that_we_stopped_counts": "sim-whole --scenario bad-day --minutes 2 --seeds 17995464240163..17995464240163",
     "failed_order_renews_no_crash_loop": "sim-whole --scenario bad-day --minutes 2 --seeds 17995588480404..17995588480404",
     "excused_host_stays_so_through_its_tries": "sim-whole --scenario sick-day --minutes 1 --seeds 17995654730334..17995654730334",
+    "undo_passes_a_first_host_that_stays_down": "sim-whole --scenario sick-day --minutes 1 --seeds 17995661310514..17995661310514",
+    "failed_restart_keeps_the_window": "sim-whole --scenario bad-day --minutes 2 --seeds 17995659850277..17995659850277",
     "passed_over_host_finds_no_slot": "sim-whole --scenario bad-day --minutes 2 --seeds 17995588480226..17995588480226",
 }
 FIXED = {
@@ -109,7 +111,7 @@ FIXED = {
     "whole_tight_spots": "sim-whole --scenario tight-spot --seeds 1..20",
     "whole_rules": "sim-whole --scenario rules --seeds 1..66",  # each row twice
     "whole_settings_rules": "sim-whole --scenario settings-rules --seeds 1..126",  # each row three times
-    "whole_settings_outages": "sim-whole --scenario settings-outages --seeds 1..24",
+    "whole_settings_outages": "sim-whole --scenario settings-outages --seeds 1..42",
     "explore_three_hosts": "sim-whole --scenario explore --seeds 1..133",
     "explore_two_hosts": "sim-whole --scenario explore --seeds 134..266",
     "explore_settings": "sim-whole --scenario explore-settings --seeds 1..35",

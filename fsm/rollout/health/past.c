@@ -50,6 +50,16 @@ static bool was_outage(const struct usage *slice, const struct usage *since)
                                   (struct monitor_counts){since->slow, since->requests}));
 }
 
+/* The newest slice may hold the end of an outage that the agent's shorter window has left behind. */
+static struct usage trim_outage(struct usage slice, struct rate_counts window)
+{
+    const struct monitor_counts since = {window.errors, window.requests};
+    if (window.requests >= USAGE_REQUESTS_MIN &&
+        release_has_got_worse((struct monitor_counts){slice.errors, slice.requests}, since))
+        slice.errors = slice.requests * release_rate_bps(since) / MONITOR_BPS;
+    return slice;
+}
+
 struct baseline past_find_baseline(const struct past *self, const struct monitor_reading *reading)
 {
     struct baseline found = {.fewest_good = MONITOR_COUNT_MAX,
@@ -63,7 +73,8 @@ struct baseline past_find_baseline(const struct past *self, const struct monitor
     count = count == 0 ? self->count : count;
     for (uint32_t i = 0; i < count && !was_outage(&self->slices[i].usage, &found.usage); i++) {
         const uint64_t good = usage_good_a_minute(&self->slices[i].usage);
-        usage_extend(&found.usage, &self->slices[i].usage);
+        const struct usage slice = trim_outage(self->slices[i].usage, reading->window);
+        usage_extend(&found.usage, &slice);
         if (i + 1 < count && self->slices[i].usage.ms >= SLICE_MS / 2 && good < found.fewest_good)
             found.fewest_good = good;
     }

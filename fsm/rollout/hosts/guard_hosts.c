@@ -28,8 +28,9 @@
 #define DEFER_MIN_MS 300000u /* while the plan waits for that host, so that its stall shows */
 #define OUTAGE_MS                                                                                            \
     10000u /* after which the first host would have reported an outage too, and a new version has a rate */
-#define DAY_MS       86400000u
-#define DETAIL_BYTES 512u /* of a host's own words, in the reason for a rollback */
+#define RESTART_PAUSE_MS 35000u /* in which a keeper starts a crashing worker again */
+#define DAY_MS           86400000u
+#define DETAIL_BYTES     512u /* of a host's own words, in the reason for a rollback */
 
 /* --- turns --- */
 
@@ -235,9 +236,19 @@ static bool has_signs_elsewhere(const struct plan *plan, const char *host_id)
     return false;
 }
 
+/* Such errors would excuse the change long after the outage has ended. The peers give the baseline instead. */
+static bool shares_outage(struct apply *apply, const struct seats *seats, const struct plan *plan)
+{
+    const enum failing failing = standing_failing(&seats->host, seats->row);
+    const struct peers peers = {.reader = apply_reader(apply), .host_id = seats->host.host_id, .plan = plan};
+    if (plan->level < LEVEL_8 || failing == FAILS_FEW)
+        return false;
+    const struct peer_rates rates = peers_find_rates(&peers, NULL, FAILS_MANY);
+    return rates.any_is_up && !rates.any_does_better;
+}
+
 /* Neither a withdrawn version nor one that has yet to pass its canary is a baseline. */
-static void take_baseline(const struct apply *apply, const struct seats *seats, struct plan *plan,
-                          bool is_first)
+static void take_baseline(struct apply *apply, const struct seats *seats, struct plan *plan, bool is_first)
 {
     struct release_detail *detail = &plan->guard.score.detail;
     struct host_artifact change;
@@ -253,7 +264,8 @@ static void take_baseline(const struct apply *apply, const struct seats *seats, 
         (detail->applies && seats->is.on != NULL && wanted_adrift(seats->plans, seats->count, &seats->is)))
         return;
     const struct baseline baseline = evidence_find_baseline(&seats->host, row);
-    const bool is_alike = release_score_admit(&plan->guard.score, baseline.definitions);
+    const bool is_alike = release_score_admit(&plan->guard.score, baseline.definitions) &&
+                          !(is_first && shares_outage(apply, seats, plan));
     if (is_alike)
         count_requests(seats, plan, &plan->guard.score.before);
     if (!detail->applies)
@@ -279,7 +291,7 @@ static void take_baseline(const struct apply *apply, const struct seats *seats, 
                                    .step_ms = apply->time_ms};
 }
 
-static void begin_turn(const struct apply *apply, const struct seats *seats, const struct seat *seat)
+static void begin_turn(struct apply *apply, const struct seats *seats, const struct seat *seat)
 {
     struct plan *plan = seat->plan;
     const bool is_first = plan->current == 0 && seat->node.stage == 0;
@@ -293,12 +305,25 @@ static void begin_turn(const struct apply *apply, const struct seats *seats, con
     plan->guard.misses = 0;
 }
 
+/* After an outage, a host may look broken for this long after the first host has recovered. */
+static uint64_t find_lag_ms(const struct seats *seats, const struct plan *plan)
+{
+    if (plan->start.has_faltered)
+        return RESTART_PAUSE_MS;
+    const enum failing failing = standing_failing(&seats->host, seats->row);
+    return standing_last(&seats->host, seats->row) != STANDING_UP ? 0
+           : failing == FAILS_NEARLY_ALL                          ? RATE_WINDOW_MS / 3
+                                                                  : RATE_WINDOW_MS;
+}
+
 uint64_t guard_find_hurry_ms(const struct seats *seats, const struct plan *plan)
 {
     const uint64_t since_ms =
         plan_earlier(seats->row->evidence.down_ms, standing_failing_ms(&seats->host, seats->row));
     const uint64_t newest_ms = amount_max(since_ms, seats->row->offered_ms);
-    return since_ms != 0 && newest_ms > plan->created_ms ? newest_ms + OUTAGE_MS : 0;
+    return since_ms == 0 ? 0
+                         : amount_max(newest_ms > plan->created_ms ? newest_ms + OUTAGE_MS : 0,
+                                      plan->start.cured_ms + find_lag_ms(seats, plan));
 }
 
 /* Hosts that only fail their requests go first. One that is down may have a fault of its own, and then keeps its place for minutes.

@@ -43,7 +43,7 @@ bool guard_may_replace_canary(const struct seats *seats, const struct seat *seat
 {
     const struct plan *plan = seat->plan;
     return (seat->node.state == NODE_FAILED ||
-            (!seats->row->told.failed && seats->row->lease != LEASE_HELD)) &&
+            ((!seats->row->told.failed || plan_orders_starts(plan)) && seats->row->lease != LEASE_HELD)) &&
            has_other_hosts(plan) &&
            (plan->budget.spared != NULL || plan->budget.sick_tries + 1 < BUDGET_FIRST_TRIES_MAX);
 }

@@ -619,6 +619,7 @@ void slots_take(struct slots *self, struct seat *seat)
         self->holder != NULL ? self->holder->node.budget : (struct node_budget){0};
     const bool was_out = before.slot != SLOT_NONE && before.slot <= SLOT_LOST;
     const bool is_up = standing_last(&seats->host, seats->row) == STANDING_UP;
+    const struct node_budget own = seat->node.budget;
     struct plan *plan = seat->plan;
     if (!self->applies || (!is_up && !was_out && host_row_has_nothing(seats->row)))
         return;
@@ -630,6 +631,11 @@ void slots_take(struct slots *self, struct seat *seat)
     seat->node.budget.was_down = !is_up && (was_out ? before.was_down : !is_out_for_restart(self, plan));
     seat->node.budget.had_no_stake = standing_last(&seats->host, seats->row) > STANDING_PARTLY_UP;
     seat->node.budget.was_crashing = standing_keeps_crashing(seats->row, self->apply->time_ms);
+    /* After its turn, the host's state is the plan's doing, and no excuse unless a person has continued past it. */
+    if (plan_orders_starts(plan) && seat->node.state != NODE_OFFERED) {
+        seat->node.budget.was_down = own.was_down || (own.slot == SLOT_EXCUSED && seat->node.budget.was_down);
+        seat->node.budget.was_crashing = own.was_crashing;
+    }
     seat->node.budget.was_up = is_up && plan_is_withdrawn(plan);
     seat->node.budget.failing =
         seat->node.budget.was_up ? standing_failing(&seats->host, seats->row) : FAILS_FEW;

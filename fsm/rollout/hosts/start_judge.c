@@ -1,6 +1,7 @@
 /* What a host's turn in a start plan has come to. The guard's own judges say whether it is harmed; this file says what follows. */
 #include <string.h>
 
+#include "base/amount.h"
 #include "base/revision.h"
 #include "fsm/fleet/evidence.h"
 #include "fsm/fleet/host_status.h"
@@ -57,6 +58,14 @@ static bool keeps_failing(const struct seats *seats, uint64_t now_ms)
     return only_fails_requests(seats) && has_warmed_up(seats, now_ms);
 }
 
+bool start_host_falters(const struct seats *seats, const struct seat *seat, uint64_t now_ms)
+{
+    if (seat->node.state != NODE_ACTIVATED || evidence_is_switching(seats->row))
+        return seat->node.state == NODE_FAILED;
+    return !is_up(seats) ||
+           (standing_failing(&seats->host, seats->row) != FAILS_FEW && has_warmed_up(seats, now_ms));
+}
+
 bool start_host_needs_repair(const struct seats *seats, const struct plan *plan)
 {
     return is_up(seats) && standing_failing(&seats->host, seats->row) >=
@@ -72,6 +81,7 @@ void start_note_first_host(const struct slots *slots, const struct seat *seat)
     start->was_outage =
         is_failing && plan_kind(seat->plan)->way_back == BACK_BY_RETURN && !has_better_peer(slots, seat);
     start->recovered_ms = 0;
+    start->has_faltered = false;
 }
 
 /* All hosts were failing before the first one's turn, and it does no better since. That says nothing about the change. */
@@ -128,7 +138,8 @@ bool start_host_is_doubtful(const struct seats *seats, const struct seat *seat)
 {
     const struct plan *plan = seat->plan;
     const bool is_first_trial = !plan->start.is_automatic && plan->current == 0 && plan_is_under_way(plan),
-               has_no_baseline = plan->start.is_undo || seat->node.start.failing == FAILS_NEARLY_ALL;
+               has_no_baseline = plan->start.is_undo || plan->start.has_met_trouble ||
+                                 seat->node.start.failing == FAILS_NEARLY_ALL;
     if (seat->node.state != NODE_ACTIVATED || !is_up(seats) || !seat_has_arrived(seats, seat))
         return false;
     if (is_first_trial &&
@@ -266,13 +277,32 @@ static bool has_got_worse(const struct slots *slots, const struct seat *seat)
             seat->node.start.failing == FAILS_FEW);
 }
 
-/* No peer can show that the outage has ended, so the host has to try both revisions. It has nothing to lose. */
+/* No peer can show that an outage has ended: there is none, or they have hurried after the first host. So that host has to try both
+ * revisions. It has nothing to lose. */
 static bool has_waited_alone(const struct slots *slots, const struct seat *seat)
 {
     const uint64_t now_ms = slots->apply->time_ms;
-    return seat->plan->node_count == 1 && seat->node.start.has_way_back &&
-           start_host_is_doubtful(slots->seats, seat) && only_fails_requests(slots->seats) &&
-           now_ms >= slots->seats->row->evidence.healthy_ms + RESCUE_PATIENCE_MS;
+    const struct evidence *evidence = &slots->seats->row->evidence;
+    const bool is_alone =
+        seat->plan->node_count == 1 || (seat->node.stage == 0 && plan_sum(seat->plan, NODE_ACTIVATED) > 1);
+    return is_alone && seat->node.start.has_way_back && start_host_is_doubtful(slots->seats, seat) &&
+           only_fails_requests(slots->seats) &&
+           now_ms >= amount_max(evidence->healthy_ms, evidence->failing_ms) + RESCUE_PATIENCE_MS;
+}
+
+/* Once a host has answered its requests with the change, its earlier trouble excuses no later one. */
+static void forget_old_trouble(const struct slots *slots, struct seat *seat)
+{
+    const struct evidence *evidence = &slots->seats->row->evidence;
+    const uint64_t until_ms = plan_earlier(evidence->failing_ms, slots->apply->time_ms);
+    if (seat->node.start.failing == FAILS_FEW || !plan_is_under_way(seat->plan) || !is_up(slots->seats) ||
+        !seat_has_arrived(slots->seats, seat) ||
+        evidence->good_ms + RATE_WINDOW_MS / 2 < evidence->healthy_ms ||
+        !has_warmed_up(slots->seats, until_ms))
+        return;
+    seat->node.start.failing = FAILS_FEW;
+    seat->plan->start.was_outage &= seat->node.stage != 0;
+    seat->changed = true;
 }
 
 static void note_recovery(const struct slots *slots, const struct seat *seat)
@@ -443,6 +473,7 @@ void start_judge_host(struct slots *slots, struct seat *seat)
         fail_host(slots, seat, NEVER_SERVED);
     if (node->state != NODE_ACTIVATED || node->stage == PLAN_STAGE_NONE)
         return;
+    forget_old_trouble(slots, seat);
     note_recovery(slots, seat);
     if (seat_has_arrived(seats, seat) && is_too_sick_to_tell(slots, seat)) {
         fail_host(slots, seat, "it fails nearly all its requests, as it did before");

@@ -59,14 +59,7 @@ void start_send_order(struct slots *slots, struct seat *seat, const char *revisi
     if (is_forward && revision != NULL && start->is_urgent) /* lease.c waits for other orders to begin */
         row->harmed = NULL;
     write_row(slots, &host, row);
-    const struct node_budget before = seat->node.budget;
     slots_take(slots, seat);
-    /* this plan caused the host's current state, so that state is no excuse, unless a person has continued past it */
-    if (seat->node.state != NODE_OFFERED) {
-        seat->node.budget.was_down =
-            before.was_down || (before.slot == SLOT_EXCUSED && seat->node.budget.was_down);
-        seat->node.budget.was_crashing = before.was_crashing;
-    }
 }
 
 void start_hold_order(struct slots *slots, bool is_waiting)

@@ -135,39 +135,58 @@ static void follow_proof(const struct slots *slots, struct seat *seat)
     seat->changed |= plan_proof_set_timer(slots->apply, plan, node, later_ms != 0 ? now_ms + later_ms : 0);
 }
 
-/* Was the change's first host hopeless during a rollback, or has that failed on another host after this one had gone back? */
-static bool was_rollback_stuck(const struct seats *seats, const struct plan *change)
+static bool has_failed_rollback(const struct seats *seats)
 {
-    for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++) {
-        const struct plan *plan = seat->plan;
-        const bool has_failed = plan_sum(plan, NODE_REVERT_FAILED) > 0;
-        if (((plan->revert.state == REVERT_RUNNING || has_failed) &&
-             (plan->ended_ms < change->created_ms || change->start.is_undo) && change->start.was_hopeless) ||
-            (seat->there && seat->node.state == NODE_REVERTED && has_failed))
-            return seats->row->action == HOST_REVERT;
+    for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
+        if (plan_sum(seat->plan, NODE_REVERT_FAILED) > 0)
+            return true;
+    return false;
+}
+
+/* Has the change repaired a host that a rollback had left down, or its first host during a rollback? A failure alone may be an outage. */
+static bool has_freed_rollback(const struct seats *seats, const struct seat *seat)
+{
+    const struct plan *change = seat->plan;
+    const struct host_artifact *row = seats->row;
+    const bool was_left_down = row->told.failed && row->start.given_ms > row->offered_ms &&
+                               seat->node.budget.had_no_stake,
+               was_first = change->start.was_hopeless && text_same(change->guard.canary, seat->node.node_id);
+    for (const struct seat *other = seats->all; other < seats->all + seats->count; other++) {
+        const struct plan *plan = other->plan;
+        if ((plan->revert.state == REVERT_RUNNING || plan_sum(plan, NODE_REVERT_FAILED) > 0) &&
+            (was_left_down || (was_first && (plan->ended_ms < change->created_ms || change->start.is_undo))))
+            return row->action == HOST_REVERT;
     }
     return false;
 }
 
-/* If the first host has got another version since, that may be what has cured it, unless the hosts can't get there without the change. */
+/* If the first host has got another version since, that may be what has cured it, unless other hosts fail to get there. */
 static void follow_cure(const struct slots *slots, const struct seat *seat)
 {
-    const struct host_artifact *row = slots->seats->row;
+    const struct seats *seats = slots->seats;
+    const struct host_artifact *row = seats->row;
     struct plan *plan = seat->plan;
-    if (!text_same(plan->guard.canary, seat->node.node_id) || !plan_is_under_way(plan))
+    struct plan_start *start = &plan->start;
+    const uint64_t now_ms = slots->apply->time_ms;
+    if (!plan_is_under_way(plan))
         return;
-    const bool is_good = seat->node.exposed && evidence_has_good_rate(row, slots->apply->time_ms);
-    if (is_good && plan->start.needed_ms == 0 && was_rollback_stuck(slots->seats, plan)) {
-        plan->start.needed_ms = plan_moment(slots->apply);
+    const bool is_good = seat->node.exposed && evidence_has_good_rate(row, now_ms);
+    if (is_good && start->needed_ms == 0 && has_freed_rollback(seats, seat)) {
+        start->needed_ms = plan_moment(slots->apply);
         plan->revision++; /* a round lets the hosts that have failed try again */
     }
-    const bool is_cure = is_good && (row->offered_ms <= row->start.given_ms || plan->start.needed_ms != 0);
-    if (is_cure && !plan->start.is_cure) { /* a round finds the hosts that may hurry */
+    if (!text_same(plan->guard.canary, seat->node.node_id))
+        return;
+    const bool is_cure = is_good && (row->offered_ms <= row->start.given_ms || start->needed_ms != 0 ||
+                                     has_failed_rollback(seats));
+    if (is_cure && !start->is_cure) { /* a round finds the hosts that may hurry */
         plan->retried_ms = plan->retried_ms == 0 ? plan_moment(slots->apply) : plan->retried_ms;
+        start->cured_ms = now_ms;
         plan->revision++;
     }
-    plan->start.is_cure = is_cure;
-    plan->start.is_repair = is_cure && plan->start.was_hopeless;
+    start->has_faltered |= start_host_falters(seats, seat, now_ms);
+    start->is_cure = is_cure;
+    start->is_repair = is_cure && start->was_hopeless;
 }
 
 static void note_return(const struct seats *seats, struct seat *seat, enum start_mark mark, uint64_t now_ms)

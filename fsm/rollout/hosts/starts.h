@@ -67,6 +67,8 @@ void start_judge_host(struct slots *slots, struct seat *seat);
 bool start_host_has_outlived_outage(const struct slots *slots, const struct seat *seat);
 /** Is the host down, or does it fail nearly all its requests? Then a restart costs nothing. */
 bool start_host_is_hopeless(const struct seats *seats);
+/** Is it down or failing after its turn, other than in a switch or while it warms up? */
+bool start_host_falters(const struct seats *seats, const struct seat *seat, uint64_t now_ms);
 /** Does the host pass its probe, but fail nearly all requests? Many are enough if the first host was failing too. */
 bool start_host_needs_repair(const struct seats *seats, const struct plan *plan);
 /** Notes how the first host and its peers do just before its turn. */

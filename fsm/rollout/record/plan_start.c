@@ -63,6 +63,8 @@ static const struct field start_fields[] = {
     ROW(plan_start, was_outage, FIELD_BOOL),
     ROW(plan_start, recovered_ms, FIELD_U64),
     ROW(plan_start, needed_ms, FIELD_U64),
+    ROW(plan_start, cured_ms, FIELD_U64),
+    ROW(plan_start, has_faltered, FIELD_BOOL),
 };
 const struct schema plan_start_schema = SCHEMA("plan's starts", struct plan_start, start_fields);
 

@@ -66,8 +66,11 @@ struct plan_start {
     bool is_undo, despite_adopted;
     bool is_automatic; /* the plan follows a rollback */
 
-    bool has_users;        /* the plan has met a host on which a version has served */
-    bool is_cure;          /* the first host has a good rate */
+    bool has_users;    /* the plan has met a host on which a version has served */
+    bool is_cure;      /* the first host has a good rate */
+    uint64_t cured_ms; /* since when it has */
+    bool
+        has_faltered; /* it has been down or failing since its turn, so an outage's end may be what has cured it */
     bool was_hopeless;     /* the first host was down, or failed nearly all requests, before its turn */
     bool is_repair;        /* both `is_cure` and `was_hopeless` hold */
     bool has_met_trouble;  /* the first host was failing requests before its turn */

@@ -5,17 +5,24 @@
 #define ANSWER_MS (15 * SECOND_MS) /* a rollback waits so long for a host that doesn't answer */
 
 static struct service {
-    uint64_t served_ms; /* when it last served, outside a switch */
-    uint64_t steady_ms; /* when it had last done so for ANSWER_MS */
-    uint64_t down_ms;   /* when it last didn't */
-    uint64_t empty_ms;  /* when it last had no version */
-    uint64_t new_ms;    /* and hadn't failed to install one */
-    uint64_t begun_ms;  /* when it last began a turn while it served */
+    uint64_t served_ms;   /* when it last served, outside a switch */
+    uint64_t steady_ms;   /* when it had last done so for ANSWER_MS */
+    uint64_t down_ms;     /* when it last didn't */
+    uint64_t empty_ms;    /* when it last had no version */
+    uint64_t new_ms;      /* and hadn't failed to install one */
+    uint64_t hopeless_ms; /* when it had last failed every request for ANSWER_MS */
+    uint64_t begun_ms;    /* when it last began a turn while it served */
 } services[FLEET_HOSTS_MAX];
 
 static bool serves(const struct sim_host *host)
 {
     return worker_serves(&host->programs[PROGRAM_WEB]) && !host->programs[PROGRAM_WEB].is_drained;
+}
+
+/* By promise 2, such a host doesn't serve. */
+static bool has_failed_every_request(const struct sim_host *host)
+{
+    return fleet.spared_percent == 0 && worker_failing_for_ms(&host->programs[PROGRAM_WEB]) >= ANSWER_MS;
 }
 
 void last_host_note_service(void)
@@ -31,6 +38,7 @@ void last_host_note_service(void)
         const bool is_new = core->journal.now.version[0] == '\0' && !core->report.failed;
         self->empty_ms = core->journal.now.version[0] == '\0' ? world.now_ms : self->empty_ms;
         self->new_ms = is_new ? world.now_ms : self->new_ms;
+        self->hopeless_ms = has_failed_every_request(host) ? world.now_ms : self->hopeless_ms;
     }
 }
 
@@ -39,12 +47,6 @@ static bool may_be_unheard(const struct sim_host *host)
     return host->answered_ms < host->absent_until_ms || world.now_ms < host->absent_until_ms + LEASE_MS ||
            (day.sick_node != NULL && world.now_ms < day.sick_until_ms + LEASE_MS &&
             world.now_ms > day.sick_ms + ANSWER_MS);
-}
-
-/* By promise 2, such a host doesn't serve. */
-static bool has_failed_every_request(const struct sim_host *host)
-{
-    return fleet.spared_percent == 0 && worker_failing_for_ms(&host->programs[PROGRAM_WEB]) >= ANSWER_MS;
 }
 
 static void check_partners(const struct sim_host *mine)
@@ -66,7 +68,8 @@ void last_host_check_turn(const struct sim_host *mine, enum move move, uint32_t 
     services[mine - fleet.hosts].begun_ms = world.now_ms;
     if (mine->site != NULL && up_knows_one_per(mine, move))
         check_partners(mine);
-    if (has_failed_every_request(mine))
+    if (has_failed_every_request(mine) ||
+        world.now_ms < services[mine - fleet.hosts].hopeless_ms + TRUTH_REPORT_MS)
         return;
     EACH_HOST (host) {
         const struct service *other = &services[host - fleet.hosts];

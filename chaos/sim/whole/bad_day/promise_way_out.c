@@ -208,6 +208,15 @@ static bool resume_restart(void)
     return true;
 }
 
+/* `status` advises a retry "once the cause is fixed". Settings that have yet to leave the last host may be that cause. */
+static bool is_retry_worthwhile(void)
+{
+    const struct day_settings orders = settings_read_orders();
+    const bool is_undoing = orders.is_unfinished && orders.pending == orders.completed;
+    return !is_any_host_switching() &&
+           !(is_undoing && strstr(person.advice, "is the last host that serves") != NULL);
+}
+
 static void follow_status(void)
 {
     const uint32_t number = (uint32_t)fleet.shipped, despite = person.despite;
@@ -230,8 +239,8 @@ static void follow_status(void)
                       : advises_retry("--despite down")    ? "'retry', 'despite_down': true"
                       : advises_retry("--despite one_per") ? "'retry', 'despite_one_per': true"
                       : advises("skip_failed")             ? "'skip_failed'"
-                      : advises_retry("--reason") && !is_any_host_switching() ? "'retry'"
-                                                                              : NULL;
+                      : advises_retry("--reason") && is_retry_worthwhile() ? "'retry'"
+                                                                           : NULL;
     if (way != NULL)
         (void)run_command(text_of("/v1/rollouts/h%u/recover", number),
                           text_of("{'reason': 'r', 'strategy': %s}", way));

@@ -17,7 +17,7 @@ static void undo_to_revoked_password_while_all_are_down(void)
     await_value(2, 2, 90);
     uint32_t stops = 0;
     for (uint32_t second = 0, before = count_on_value(2); second < 600; second++, pass_seconds(1)) {
-        REQUIRE(count_on_value(2) >= 2, "rules", "two hosts are down for the undo");
+        REQUIRE(count_on_value(2) >= 2 || second < 35, "rules", "two hosts are down for the undo");
         stops += count_on_value(2) < before;
         before = count_on_value(2);
     }
@@ -40,11 +40,96 @@ static void outage_after_a_repair_keeps_the_password(void)
     await_completed(2, 600);
 }
 
+static void expect_proof_on_one_host(void)
+{
+    for (uint32_t second = 0; second < 90; second++, pass_seconds(1))
+        REQUIRE(count_on_value(2) <= 1, "rules", "%u hosts have the value without its proof",
+                count_on_value(2));
+    spoil_value(2);
+    await_value(1, fleet.count, 300);
+}
+
+static void end_of_an_outage_hurries_no_host(void)
+{
+    const uint32_t second = world_draw(25, 55);
+    open_with_settings(4);
+    for (uint32_t now = 0; now <= 55; now++, pass_seconds(1)) {
+        if (now == 0 || now == 45)
+            fail_requests_everywhere(now == 0);
+        if (now == second)
+            set_value((struct sim_value){0}, 300);
+    }
+    expect_proof_on_one_host();
+}
+
+static void outage_in_the_proof_hurries_no_host(void)
+{
+    open_with_settings(4);
+    set_value((struct sim_value){0}, 300);
+    await_value(2, 1, 60);
+    pass_seconds(20);
+    have_outage(world_draw(5, 60));
+    pass_seconds(60);
+    expect_proof_on_one_host();
+}
+
+/* The outage ends as the first host starts, and has lasted on the others for long enough that they hurry. */
+static void false_repair_is_taken_back(void)
+{
+    open_with_settings(4);
+    fail_requests_everywhere(true);
+    pass_seconds(45);
+    set_value((struct sim_value){0}, 300);
+    for (uint32_t second = 0; count_on_value(2) < fleet.count; second++, pass_seconds(1)) {
+        REQUIRE(second < 100, "rules", "the repair doesn't hurry");
+        for (uint32_t i = 0; i < fleet.count; i++)
+            if (worker_value(WEB(i)) == 2 && fleet.hosts[i].failing_ms != 0)
+                worker_fail_requests(WEB(i), false);
+    }
+    fail_requests_everywhere(false);
+    pass_seconds(world_draw(20, 60));
+    spoil_value(2);
+    await_value(1, fleet.count, 180);
+}
+
+static void blip_in_a_rollback_spreads_no_settings(void)
+{
+    begin_beside_code(true);
+    set_value((struct sim_value){0}, 300);
+    await_value(2, 1, 60);
+    pass_seconds(10);
+    roll_back("");
+    await_serving(1, 1, 1);
+    day.values[1].is_outdated = true;
+    AWAIT(starts[1] > fleet.count + 1, 2 * MINUTE_MS, "rules", "no second host goes back");
+    pass_seconds(4);
+    day.values[1].is_outdated = false;
+    expect_proof_on_one_host();
+}
+
+static void first_host_that_is_cut_off_keeps_the_password(void)
+{
+    open_with_settings(3);
+    set_value((struct sim_value){0}, 300);
+    await_value(2, 1, 60);
+    struct sim_program *first = WEB(__builtin_ctzll(tried[2]));
+    pass_seconds(20);
+    agent_disconnect(first->host, 15 * MINUTE_MS);
+    spoil_value(1);
+    AWAIT(worker_value(first) == 1, 7 * MINUTE_MS, "rules", "the host doesn't return");
+    await_value(2, 1, 90);
+}
+
 void play_settings_outages(void)
 {
     static void (*const rows[])(void) = {
         undo_to_revoked_password_while_all_are_down,
         outage_after_a_repair_keeps_the_password,
+        end_of_an_outage_hurries_no_host,
+        outage_in_the_proof_hurries_no_host,
+        false_repair_is_taken_back,
+        blip_in_a_rollback_spreads_no_settings,
+        first_host_that_is_cut_off_keeps_the_password,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

@@ -332,11 +332,7 @@ static void password_is_revoked_during_the_proof(void)
     set_value((struct sim_value){0}, 300);
     await_value(2, 1, 60);
     pass_seconds(world_draw(1, 100));
-    day.values[1].fails_from_ms = world.now_ms;
-    for (uint32_t i = 0; i < fleet.count; i++) {
-        WEB(i)->keeper.has_errors = worker_value(WEB(i)) == 1;
-        program_wake(WEB(i));
-    }
+    spoil_value(1);
     await_value(2, 4, 75);
 }
 
@@ -407,16 +403,6 @@ static void hang_after_the_proof_stops_spreading(void)
     REQUIRE(count_tried_value(2) <= 2, "rules", "the value has reached %u hosts", count_tried_value(2));
 }
 
-static void spoil_value(uint32_t value)
-{
-    day.values[value].fails_from_ms = world.now_ms;
-    for (uint32_t i = 0; i < fleet.count; i++) {
-        WEB(i)->keeper.has_errors = worker_value(WEB(i)) == value;
-        program_wake(WEB(i));
-    }
-    pass_seconds(70);
-}
-
 static void follow_advice_to_undo(uint32_t revision)
 {
     for (uint32_t second = 0; !way_out_advises(text_of("settings undo web --revision %u", revision));
@@ -433,6 +419,7 @@ static void bad_value_is_undone_beneath_a_stopped_change(void)
     open_with_settings(3);
     complete_value();
     spoil_value(2);
+    pass_seconds(70);
     set_value((struct sim_value){.fails_from_ms = 1}, 5);
     pass_seconds(120);
     follow_advice_to_undo(2);
@@ -444,6 +431,7 @@ static void bad_value_is_undone_after_an_innocent_release(void)
     complete_value();
     complete_release((struct sim_version){0});
     spoil_value(2);
+    pass_seconds(70);
     roll_back("");
     await_serving(1, 3, 5);
     pass_seconds(70);

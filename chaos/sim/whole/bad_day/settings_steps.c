@@ -104,3 +104,12 @@ void begin_beside_code(bool old_version_starts)
     complete_release((struct sim_version){0});
     day.versions[1].is_outdated = !old_version_starts;
 }
+
+void spoil_value(uint32_t value)
+{
+    day.values[value].fails_from_ms = world.now_ms;
+    for (uint32_t i = 0; i < fleet.count; i++) {
+        WEB(i)->keeper.has_errors = worker_value(WEB(i)) == value;
+        program_wake(WEB(i));
+    }
+}

@@ -25,3 +25,5 @@ void complete_value(void);
 void fail_requests_everywhere(bool fails);
 /** With value 1, workers exit, or fail their requests. */
 void revoke_password(bool exits);
+/** From now on, workers with this value fail their requests. */
+void spoil_value(uint32_t value);

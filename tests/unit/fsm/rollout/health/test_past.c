@@ -57,6 +57,19 @@ static void baseline_begins_after_an_outage(void **state)
     assert_int_equal(find_baseline(&worker).usage.requests, 200);
 }
 
+static void end_of_an_outage_is_no_baseline(void **state)
+{
+    struct worker worker = WORKER;
+    (void)state;
+    report(&worker, 5, 1500, 1500);
+    report(&worker, 1, 1500, 500);
+    worker.reading.window = (struct rate_counts){.ms = 15000, .errors = 250, .requests = 750};
+    assert_true(find_baseline(&worker).usage.errors >= 500);
+    worker.reading.window.errors = 15;
+    assert_int_equal(find_baseline(&worker).usage.errors, 30);
+    assert_int_equal(find_baseline(&worker).usage.requests, 1500);
+}
+
 static void another_version_starts_over(void **state)
 {
     struct worker worker = WORKER;
@@ -83,9 +96,8 @@ static void only_lasting_errors_fail(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(baseline_covers_five_minutes),
-        cmocka_unit_test(baseline_begins_after_an_outage),
-        cmocka_unit_test(another_version_starts_over),
+        cmocka_unit_test(baseline_covers_five_minutes),    cmocka_unit_test(baseline_begins_after_an_outage),
+        cmocka_unit_test(end_of_an_outage_is_no_baseline), cmocka_unit_test(another_version_starts_over),
         cmocka_unit_test(only_lasting_errors_fail),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -138,7 +138,8 @@ bool start_host_is_doubtful(const struct seats *seats, const struct seat *seat)
 {
     const struct plan *plan = seat->plan;
     const bool is_first_trial = !plan->start.is_automatic && plan->current == 0 && plan_is_under_way(plan),
-               has_no_baseline = plan->start.is_undo || plan->start.has_met_trouble ||
+               has_no_baseline = plan->start.is_undo ||
+                                 (plan->start.has_met_trouble && plan_sum(plan, NODE_ACTIVATED) > 1) ||
                                  seat->node.start.failing == FAILS_NEARLY_ALL;
     if (seat->node.state != NODE_ACTIVATED || !is_up(seats) || !seat_has_arrived(seats, seat))
         return false;
@@ -314,7 +315,7 @@ static void note_recovery(const struct slots *slots, const struct seat *seat)
                                   : 0;
 }
 
-/* A first host that failed as badly before its turn passes every comparison with its own past.
+/* A first host that failed as badly before its turn passes every comparison with its own past, and the monitor takes minutes.
  * Its peers may take longer to show an outage that has just begun, and it may take longer to show the end. */
 static bool lags_behind_peers(const struct slots *slots, const struct seat *seat)
 {
@@ -325,7 +326,8 @@ static bool lags_behind_peers(const struct slots *slots, const struct seat *seat
         return false;
     if (plan->start.was_outage)
         return plan->start.recovered_ms != 0 && now_ms >= plan->start.recovered_ms + 2 * WARM_MS;
-    return seat->node.start.failing == FAILS_NEARLY_ALL && keeps_failing(seats, now_ms) &&
+    return (plan->start.is_new || seat->node.start.failing == FAILS_NEARLY_ALL) &&
+           keeps_failing(seats, now_ms) &&
            now_ms >= standing_failing_ms(&seats->host, seats->row) + 2 * WARM_MS &&
            has_better_peer(slots, seat);
 }

@@ -46,7 +46,7 @@ static void expect_proof_on_one_host(void)
         REQUIRE(count_on_value(2) <= 1, "rules", "%u hosts have the value without its proof",
                 count_on_value(2));
     spoil_value(2);
-    await_value(1, fleet.count, 300);
+    await_value(1, fleet.count, 75);
 }
 
 static void end_of_an_outage_hurries_no_host(void)

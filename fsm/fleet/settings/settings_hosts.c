@@ -89,12 +89,13 @@ enum settings_obstacle settings_find_obstacle(struct reader reader, const struct
                : inability;
 }
 
-/* It has no worker, or is down after its turn back. On withdrawn settings, the version that would repair it might fail too. */
+/* It has no worker, its worker has yet to start with what it holds, or it is down after its turn back. On withdrawn settings, the version that would repair it might fail too. */
 static bool has_nothing_to_lose(const struct host *host, const struct settings_scope *scope)
 {
     const struct host_artifact *row = host_artifact(host, scope->artifact);
     const enum maintenance_state state = host_maintenance_of(host, row)->state;
     return (state >= MAINTENANCE_OUT && state <= MAINTENANCE_UNDRAINING) ||
+           (row != NULL && row->told.is_behind) ||
            (row != NULL && row->start.has_ended && row->start.revision != NULL &&
             revisions_are_same(row->start.revision, scope->completed) && standing_is_down(host, row));
 }

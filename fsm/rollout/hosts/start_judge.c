@@ -197,7 +197,8 @@ static void note_arrival_without_turn(struct slots *slots, struct seat *seat)
 {
     struct plan *plan = seat->plan;
     const bool has_served = seat->node.ran || !text_same(slots->seats->row->start.plan_id, plan->plan_id);
-    if (plan->current == 0 && seat->node.stage != PLAN_STAGE_NONE && guard_stage_is_empty(plan))
+    const bool can_prove = is_up(slots->seats) || text_same(slots->seats->row->start.plan_id, plan->plan_id);
+    if (plan->current == 0 && seat->node.stage != PLAN_STAGE_NONE && guard_stage_is_empty(plan) && can_prove)
         plan_node_restage(slots->apply, plan, &seat->node, 0);
     note_arrival(slots->apply, seat);
     seat->node.ran = has_served;

@@ -74,9 +74,11 @@ struct sample {
     const char *version;
 };
 
+/* A release's stage is also forced by acknowledging its monitor, which decides nothing about hosts that have failed. */
 static bool is_skipped(const struct plan *plan, uint64_t stage)
 {
-    return stage < plan->stage_count && plan->stages[stage].forced;
+    return stage < plan->stage_count && plan->stages[stage].forced &&
+           (!plan_is_guarded(plan) || plan_stages_flags(plan) || plan->budget.excused_ms != 0);
 }
 
 static bool take_sample(void *context, const struct plan_node *node)

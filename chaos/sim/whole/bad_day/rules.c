@@ -473,6 +473,21 @@ static void earlier_open_version_is_a_way_up(void)
     await_serving(2, 1, 10);
 }
 
+static void acknowledgement_hides_no_failed_host(void)
+{
+    open_fleet(3);
+    (void)people_release((struct sim_version){0}, true);
+    await_serving(2, 1, 1);
+    fleet.hosts[first_stopped == &fleet.hosts[2] ? 1 : 2].is_disk_full = true;
+    await_serving(2, 2, 2);
+    pass_seconds(60);
+    const char *refusal = people_send("/v1/monitors/h2/acknowledge", "{'reason': 'r'}");
+    REQUIRE(refusal == NULL, "rules", "the acknowledgement is refused: %s", refusal);
+    expect_outcome(2, "completed");
+    REQUIRE(way_out_advises("rollout retry h2"), "rules",
+            "`status` doesn't show the host that lacks the version");
+}
+
 void play_rules(void)
 {
     static void (*const rows[])(void) = {
@@ -509,6 +524,7 @@ void play_rules(void)
         undo_is_not_green_although_agents_send_no_windows,
         version_that_served_unseen_is_a_way_up,
         earlier_open_version_is_a_way_up,
+        acknowledgement_hides_no_failed_host,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

@@ -281,13 +281,25 @@ static bool follows_rollback(const struct release *self)
            since_ms >= newest.ended_ms && since_ms < newest.ended_ms + RETURN_MS;
 }
 
+/* The watch over a rollback takes a minute to see that an outage has ended. No worker could look calm at such a rate. */
+static bool has_outage_ended(const struct release *self)
+{
+    const struct plan *plan = self->plan;
+    const struct rate_counts rate = {.errors = plan->guard.regression.error_rate_bps,
+                                     .requests = MONITOR_BPS};
+    return aftercare_follows_rollback(plan) && !plan_stages_flags(plan) &&
+           plan->guard.spec.prometheus.errors == NULL && rate_fails_most(rate) &&
+           view_pulses(self->view) != NULL && serving_is_calm(self->view);
+}
+
 static bool find_regression(struct release *self)
 {
     const struct plan *plan = self->plan;
     const struct plan_regression *regression = &plan->guard.regression;
     struct finding *found = &self->found;
     const bool is_released = !aftercare_follows_rollback(plan);
-    if (regression->failing == 0 || (is_released && !plan_stages_flags(plan) && plan_exposed(plan) == 0))
+    if (regression->failing == 0 || has_outage_ended(self) ||
+        (is_released && !plan_stages_flags(plan) && plan_exposed(plan) == 0))
         return false;
     const struct later_change later =
         release_find_later_change(self->view, plan, regression->wall_ms, self->arena);

@@ -63,8 +63,9 @@ struct settings_undo settings_find_undo(struct view *view, const struct suspicio
 {
     struct restart restart;
     const struct restart_request *request = &restart.request;
-    if (!restart_read_suspect(view_reader(view), suspicion, arena, &restart) || request->is_undo ||
-        restart.is_rolled_back || settings_replaces_lost(request) || is_first_for_empty_scope(&restart) ||
+    if (!restart_read_suspect(view_reader(view), suspicion, arena, &restart) ||
+        (request->is_undo && !restart.is_open) || restart.is_rolled_back || settings_replaces_lost(request) ||
+        is_first_for_empty_scope(&restart) ||
         revision_time_ms(request->revision) <
             restart.started_ms) /* it is a plain restart, or only applies an earlier change */
         return (struct settings_undo){0};

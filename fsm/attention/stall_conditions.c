@@ -187,6 +187,26 @@ static bool has_changed_since(struct reader reader, const struct settings_scope 
            (note == history.notes || history.notes[0].undoes == note->number);
 }
 
+/* The way that stops no host comes first. */
+static void add_ways_past_failed_undo(struct finding *found, const struct plan *plan,
+                                      const struct settings_scope *scope, const char *host_id,
+                                      struct arena *arena)
+{
+    const char *name = settings_spell(scope, arena);
+    found->remedies[found->remedy_count++] =
+        arena_printf(arena,
+                     "if the old version needs a setting that has changed since (see autonomy settings "
+                     "history %s), set just that: "
+                     "autonomy settings set %s --from-file FILE --reason REASON",
+                     name, name);
+    found->remedies[found->remedy_count++] =
+        arena_printf(arena,
+                     "if no settings suit both versions, leave %s down on the old version, and then undo the "
+                     "settings again: "
+                     "autonomy rollout %s --final --reason REASON",
+                     host_id, release_spell_undo(plan, arena));
+}
+
 static void add_settings_undo(struct view *view, struct finding *found, const struct plan *plan,
                               struct arena *arena)
 {
@@ -207,12 +227,7 @@ static void add_settings_undo(struct view *view, struct finding *found, const st
     else if (has_changed_since(reader, &scope, plan, arena) && row != NULL &&
              text_same(row->told.version, plan->artifact.version) &&
              settings_read_history(reader, &scope, arena).notes[0].outcome == REVISION_ROLLED_BACK)
-        found->remedies[found->remedy_count++] =
-            arena_printf(arena,
-                         "if each version needs its own settings, leave %s down on the old version, and then "
-                         "undo the settings again: "
-                         "autonomy rollout %s --final --reason REASON",
-                         host.host_id, release_spell_undo(plan, arena));
+        add_ways_past_failed_undo(found, plan, &scope, host.host_id, arena);
     else if (has_changed_since(reader, &scope, plan, arena))
         found->remedies[found->remedy_count++] = arena_printf(
             arena,

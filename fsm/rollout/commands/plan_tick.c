@@ -108,7 +108,7 @@ static void plan_due(struct apply *apply, struct plan *plan, uint32_t *wave_budg
         start_scheduled(apply, plan);
     plan_guard_run(apply, plan);
     start_plan_sweep(apply, plan, wave_budget);
-    if (start_plan_awaits_late_host(plan))
+    if (start_plan_watches_at_rest(plan))
         plan_proof_run(apply, plan, compare_host, wave_budget);
     plan_lists_run(apply, plan, wave_budget);
     if (plan->phase == PLAN_ACTIVE) {

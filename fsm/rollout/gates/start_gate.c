@@ -23,6 +23,11 @@ bool start_plan_awaits_late_host(const struct plan *plan)
            plan->start.marks[START_MARK_REPAIRED] + count_failed(plan) > 0;
 }
 
+bool start_plan_watches_at_rest(const struct plan *plan)
+{
+    return start_plan_awaits_late_host(plan) || (plan->phase == PLAN_PAUSED && plan_orders_starts(plan));
+}
+
 bool start_plan_leaves_unfinished(const struct plan *plan)
 {
     return plan->start.is_undo && !plan->start.is_new;
@@ -131,7 +136,7 @@ uint64_t start_plan_due_ms(const struct plan *plan, uint64_t now_ms)
         return plan->start.is_swept ? 0 : now_ms;
     const bool may_stall = plan->start.phase == RESTART_RUNNING && find_stall(plan, UINT64_MAX) != STOP_NONE;
     uint64_t due_ms = may_stall ? now_ms + BUDGET_ANSWER_MS / 3 : 0;
-    for (size_t i = 0; start_plan_awaits_late_host(plan) && i < plan->stage_count; i++)
+    for (size_t i = 0; start_plan_watches_at_rest(plan) && i < plan->stage_count; i++)
         due_ms = plan_earlier(due_ms, plan->stages[i].proven_ms);
     return due_ms;
 }

@@ -23,6 +23,8 @@ bool start_plan_watches(const struct plan *plan, const struct plan_node *node);
 bool start_plan_has_trouble(const struct plan *plan);
 /** Has the plan completed, while a host that came late isn't proven yet or has failed? */
 bool start_plan_awaits_late_host(const struct plan *plan);
+/** Does it still judge hosts by their timers, and send them back, although it isn't active? */
+bool start_plan_watches_at_rest(const struct plan *plan);
 /** Can the plan complete without a further host? A new revision needs one, unless no version has ever
  * served in its scope. */
 bool start_plan_has_nothing_to_do(const struct plan *plan);

@@ -333,6 +333,8 @@ bool guard_hurries_host(const struct slots *slots, const struct seat *seat)
     const struct plan *plan = seat->plan;
     if (!plan_kind(plan)->hurries_repairs || !plan->start.is_cure ||
         evidence_is_switching(slots->seats->row) ||
+        (plan->start.cured_on != NULL &&
+         !version_same(plan->start.cured_on, host_last_status(slots->seats->row).version)) ||
         slots->apply->time_ms < guard_find_hurry_ms(slots->seats, plan))
         return false;
     const bool has_slot = slots->holder != NULL && slots->holder->node.budget.slot == SLOT_DOWN;

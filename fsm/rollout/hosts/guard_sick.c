@@ -70,6 +70,9 @@ static bool may_have_failed_for_settings(const struct seats *seats, const struct
 {
     const struct host_start *start = &seats->row->start;
     const struct plan *change = starts_find_odd_settings(seats);
+    if (plan_kind(seat->plan)->way_back ==
+        BACK_NEVER) /* a restart's next host would start with the same ones */
+        return false;
     if (seat->node.state == NODE_FAILED && change != NULL && change != seat->plan && change->start.is_undo &&
         !revisions_are_same(change->start.revision, seats->row->told.revision))
         return true;

@@ -292,6 +292,26 @@ static void watch_first_arrival(const struct slots *self)
     }
 }
 
+/* Serving hosts would get such settings with their rollback, so they wait for their proof while they all do well. */
+void slots_await_settings(const struct slots *self)
+{
+    const struct seats *seats = self->seats;
+    const char *first_host = NULL;
+    for (const struct seat *seat = seats->all + seats->count; seat < seats->all + seats->total; seat++)
+        if (seat->there && seat->plan->current == 0 && !seat->plan->start.is_undo &&
+            start_plan_joins_rollback(seat->plan))
+            first_host = seat->plan->guard.canary;
+    for (const struct seat *seat = seats->all; first_host != NULL && seat < seats->all + seats->count;
+         seat++) {
+        struct plan *plan = seat->plan;
+        if (has_canary(plan) && plan->budget.arrived_ms != 0 && plan_exposed(plan) > 0 &&
+            (plan->budget.canary == NULL || plan->budget.canary_ms != 0) &&
+            !suffers_from(plan, &seats->host, seats->row) && may_watch_long(self, plan))
+            set_canary(plan, plan->budget.canary != NULL ? plan->budget.canary : first_host,
+                       amount_max(plan->budget.canary_ms, self->apply->time_ms + BUDGET_ANSWER_MS));
+    }
+}
+
 static void note_first_arrival(const struct slots *self, struct plan *plan)
 {
     plan->budget.arrived_ms = plan_moment(self->apply);

@@ -303,6 +303,7 @@ void slots_end(const struct slots *self)
     struct host host;
     if (!self->applies)
         return;
+    slots_await_settings(self);
     const bool holds = (slot == SLOT_PARKED || (slot == SLOT_AWAY && self->seats->host.answers)) &&
                        budget_is_limited(self->holder->plan, self->holder->node.stage);
     const bool gives_way = slot == SLOT_PREPARING;

@@ -27,6 +27,8 @@ void slots_take(struct slots *self, struct seat *seat);
 void slots_recall(struct slots *self, enum order_type order);
 /** Another worker that has gone down in the host's turn, and serves elsewhere; NULL: none. */
 const char *slots_find_harmed_neighbour(const struct slots *self);
+/** Extends the watch over a rollback's first host while settings that the rollback needs are on their first host's trial. */
+void slots_await_settings(const struct slots *self);
 /** The host hasn't begun, and must be admitted again. */
 void slots_yield(struct slots *self);
 /** Does it have an offer that it would begin, and no slot for it? */

@@ -265,18 +265,22 @@ static void take_end(struct slots *slots, struct seat *seat)
 
 /* --- the evidence after a turn --- */
 
-/* An undo has no monitor, like a rollback. If all other hosts fail their requests as badly, the undo isn't
- * the cause, unless they did so while this host still answered its own. */
+/* An undo has no monitor, like a rollback, and a monitor can't compare with hosts that were too sick to go first. If all other hosts fail
+ * their requests as badly, the change isn't the cause, unless they did so while this host still answered its own. */
 static bool has_got_worse(const struct slots *slots, const struct seat *seat)
 {
     const struct seats *seats = slots->seats;
-    if (monitor_watches(seat->plan) || !seat->node.unproven ||
-        standing_failing(&seats->host, seats->row) <= seat->node.start.failing)
+    const struct plan *plan = seat->plan;
+    const bool was_only_good_host =
+        plan->start.has_met_trouble && plan->current == 0 && seat->node.start.failing == FAILS_FEW;
+    if (!seat->node.unproven || standing_failing(&seats->host, seats->row) <= seat->node.start.failing)
         return false;
+    if (monitor_watches(plan))
+        return was_only_good_host && seat->node.stage == 0 && !plan->start.was_hopeless &&
+               !plan->start.was_outage && plan->budget.sick_tries > 0 &&
+               keeps_failing(seats, slots->apply->time_ms);
     const struct peer_rates rates = find_peer_rates(slots, seat, standing_failing(&seats->host, seats->row));
-    return rates.any_does_better || !rates.any_is_up ||
-           (seat->plan->start.has_met_trouble && seat->plan->current == 0 &&
-            seat->node.start.failing == FAILS_FEW);
+    return rates.any_does_better || !rates.any_is_up || was_only_good_host;
 }
 
 /* No peer can show that an outage has ended: there is none, or they have hurried after the first host. So that host has to try both
@@ -433,7 +437,11 @@ static void review_failure_in_place(struct slots *slots, struct seat *seat)
     const struct host_artifact *row = slots->seats->row;
     const uint64_t now_ms = slots->apply->time_ms;
     struct node_start *own = &seat->node.start;
-    if (!evidence_has_good_rate(row, now_ms) ||
+    /* The next host of a restart would lack whatever has repaired this one. */
+    const bool has_other_cure =
+        plan_kind(seat->plan)->way_back == BACK_NEVER &&
+        (!text_same(row->start.plan_id, seat->plan->plan_id) || row->offered_ms > row->start.given_ms);
+    if (has_other_cure || !evidence_has_good_rate(row, now_ms) ||
         !(own->has_gone_back ||
           ((deserves_second_try(seat) || start_host_stays_sick(seat)) && !standing_is_shaky(row, now_ms))))
         return;

@@ -177,16 +177,21 @@ static void follow_cure(const struct slots *slots, const struct seat *seat)
     }
     if (!text_same(plan->guard.canary, seat->node.node_id))
         return;
-    const bool is_cure = is_good && (row->offered_ms <= row->start.given_ms || start->needed_ms != 0 ||
-                                     has_failed_rollback(seats));
-    if (is_cure && !start->is_cure) { /* a round finds the hosts that may hurry */
-        plan->retried_ms = plan->retried_ms == 0 ? plan_moment(slots->apply) : plan->retried_ms;
+    const bool has_other_cause = is_good && row->offered_ms > row->start.given_ms && start->needed_ms == 0 &&
+                                 !has_failed_rollback(seats);
+    const char *cured_on = has_other_cause ? row->told.version : NULL;
+    if (is_good &&
+        (!start->is_cure ||
+         (cured_on == NULL) != (start->cured_on == NULL))) { /* a round finds the hosts that may hurry */
+        plan->retried_ms =
+            plan->retried_ms == 0 && !has_other_cause ? plan_moment(slots->apply) : plan->retried_ms;
         start->cured_ms = now_ms;
         plan->revision++;
     }
     start->has_faltered |= start_host_falters(seats, seat, now_ms);
-    start->is_cure = is_cure;
-    start->is_repair = is_cure && start->was_hopeless;
+    start->cured_on = cured_on != NULL ? arena_printf(plan->arena, "%s", cured_on) : NULL;
+    start->is_cure = is_good;
+    start->is_repair = is_good && !has_other_cause && start->was_hopeless;
 }
 
 static void note_return(const struct seats *seats, struct seat *seat, enum start_mark mark, uint64_t now_ms)

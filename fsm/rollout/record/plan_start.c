@@ -65,6 +65,7 @@ static const struct field start_fields[] = {
     ROW(plan_start, needed_ms, FIELD_U64),
     ROW(plan_start, cured_ms, FIELD_U64),
     ROW(plan_start, has_faltered, FIELD_BOOL),
+    ROW(plan_start, cured_on, FIELD_TEXT, .max = NAME_BYTES_MAX),
 };
 const struct schema plan_start_schema = SCHEMA("plan's starts", struct plan_start, start_fields);
 
@@ -88,5 +89,5 @@ bool start_plan_joins_rollback(const struct plan *plan)
 {
     const struct plan_start *start = &plan->start;
     return (start->is_undo && start->phase == RESTART_RUNNING && plan->current > 0) ||
-           (start->needed_ms != 0 && start->is_cure && plan_is_offering(plan));
+           (start->needed_ms != 0 && start->is_cure && plan_is_offering(plan) && start->suspicion == NULL);
 }

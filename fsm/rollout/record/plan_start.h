@@ -71,8 +71,10 @@ struct plan_start {
     uint64_t cured_ms; /* since when it has */
     bool
         has_faltered; /* it has been down or failing since its turn, so an outage's end may be what has cured it */
+    const char
+        *cured_on; /* a version that it has got since its turn, which may be what has cured it; NULL: none */
     bool was_hopeless;     /* the first host was down, or failed nearly all requests, before its turn */
-    bool is_repair;        /* both `is_cure` and `was_hopeless` hold */
+    bool is_repair;        /* `is_cure` and `was_hopeless` hold, without `cured_on` */
     bool has_met_trouble;  /* the first host was failing requests before its turn */
     bool was_outage;       /* and no peer did better */
     uint64_t recovered_ms; /* since when a peer does better after such an outage; 0: none does */

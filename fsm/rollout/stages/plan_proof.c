@@ -236,8 +236,8 @@ static void run_stage(struct apply *apply, struct plan *plan, uint64_t stage, pl
 
 void plan_proof_run(struct apply *apply, struct plan *plan, plan_compare_fn *compare, uint32_t *budget)
 {
-    for (uint64_t i = 0; (plan->phase == PLAN_ACTIVE || start_plan_awaits_late_host(plan)) &&
-                         i < plan_count_live_stages(plan);
+    for (uint64_t i = 0;
+         (plan->phase == PLAN_ACTIVE || start_plan_watches_at_rest(plan)) && i < plan_count_live_stages(plan);
          i++)
         if (plan->stages[i].proven_ms != 0 && plan->stages[i].proven_ms <= apply->time_ms)
             run_stage(apply, plan, i, compare, budget);

@@ -126,6 +126,12 @@ static enum lack find_lack(const struct census *self, const struct host *host,
     return lack;
 }
 
+/* Its last worker was failing or down, and this one has had too few requests to show better. */
+static bool may_still_fail(const struct census *self, const struct host_artifact *row)
+{
+    return self->failing == FAILS_FEW && !row->evidence.is_sound && evidence_is_unrated(row, self->now_ms);
+}
+
 /* One exit may be the first of a crash loop. */
 static bool is_unsteady(const struct host_artifact *row, uint64_t now_ms)
 {
@@ -169,7 +175,8 @@ static bool count_peer(void *context, const struct host *host, const struct host
     const bool is_up = has_stake && lack <= self->allowed,
                is_fresh = !host->answers || row->evidence.answered_ms >= self->search->fresh_ms;
     const bool is_busy = holds_lease(self, host, row) ||
-                         (is_up && (may_stop_unasked(self, row) || is_unsteady(row, self->now_ms)));
+                         (is_up && (may_stop_unasked(self, row) || is_unsteady(row, self->now_ms) ||
+                                    may_still_fail(self, row)));
     self->peers++;
     if (rule_out_peer(self, host, row))
         return true;

@@ -120,6 +120,72 @@ static void first_host_that_is_cut_off_keeps_the_password(void)
     await_value(2, 1, 90);
 }
 
+static void sick_host_is_no_witness_before_its_rate(void)
+{
+    fleet.request_ms = 200;
+    open_with_settings(2);
+    worker_fail_requests(WEB(0), true);
+    pass_seconds(60);
+    set_value((struct sim_value){0}, 300);
+    pass_seconds(300);
+    REQUIRE(tried[2] == 1, "rules", "the last host that answers has been stopped");
+}
+
+static void rollback_delays_no_repair(void)
+{
+    begin_beside_code(true);
+    revoke_password(false);
+    set_value((struct sim_value){0}, 300);
+    await_value(2, 1, 60);
+    pass_seconds(world_draw(0, 3));
+    roll_back("");
+    await_value(2, 3, 100);
+}
+
+static void failed_restart_stays_stopped_after_a_repair(void)
+{
+    open_with_settings(3);
+    day.values[1].is_outdated = true;
+    (void)people_send("/v1/restarts/web", "{'reason': 'r', 'healthy_seconds': 5}");
+    pass_seconds(30);
+    set_value((struct sim_value){0}, 300);
+    await_value(2, 1, 60);
+    for (uint32_t second = 0; second < 200; second++, pass_seconds(1))
+        REQUIRE(count_on_value(1) == 2, "rules", "the restart has continued with the revoked password");
+}
+
+/* Workers that run keep their connections, but none starts with the old password. */
+static void settings_that_free_a_rollback_keep_their_proof(void)
+{
+    begin_beside_code(true);
+    day.prove_seconds = 60;
+    complete_release((struct sim_version){0});
+    day.values[1].is_outdated = true;
+    (void)people_send("/v1/rollouts/h3/recover", "{'strategy': 'rollback', 'pace': 'staged', 'reason': 'r'}");
+    pass_seconds(world_draw(20, 60));
+    set_value((struct sim_value){0}, 300);
+    await_value(2, 1, 60);
+    for (uint32_t second = 0; second < 280; second++, pass_seconds(1))
+        REQUIRE(count_on_value(1) == 2, "rules", "a serving host has got the settings without their proof");
+    await_serving(2, 3, 3);
+    await_value(2, 3, 1);
+}
+
+static void stopped_undo_sends_its_hosts_back(void)
+{
+    open_with_settings(3);
+    complete_value();
+    day.values[1].hangs_ms = 15 * SECOND_MS;
+    undo_value();
+    await_value(1, 2, 60);
+    AWAIT(count_serving(1) < 2, 2 * MINUTE_MS, "rules", "the workers don't hang");
+    pass_seconds(8);
+    REQUIRE(way_out_advises("settings undo web --revision 3"), "rules",
+            "`status` doesn't say how to give the undo up");
+    (void)people_send("/v1/restarts/web/stop", "{'reason': 'r'}");
+    await_value(2, 3, 200);
+}
+
 void play_settings_outages(void)
 {
     static void (*const rows[])(void) = {
@@ -130,6 +196,11 @@ void play_settings_outages(void)
         false_repair_is_taken_back,
         blip_in_a_rollback_spreads_no_settings,
         first_host_that_is_cut_off_keeps_the_password,
+        sick_host_is_no_witness_before_its_rate,
+        rollback_delays_no_repair,
+        failed_restart_stays_stopped_after_a_repair,
+        settings_that_free_a_rollback_keep_their_proof,
+        stopped_undo_sends_its_hosts_back,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

@@ -358,7 +358,8 @@ static void password_frees_a_stalled_rollback(void)
     await_completed(2, 900);
 }
 
-/* The old password is revoked during the proof of the new one, and workers that run keep their connections. */
+/* The old password is revoked during the proof of the new one, and workers that run keep their connections.
+ * Those wait for the rest of that proof. */
 static void undo_of_code_takes_the_password_along(void)
 {
     begin_beside_code(true);
@@ -369,7 +370,7 @@ static void undo_of_code_takes_the_password_along(void)
     roll_back("");
     uint64_t stranded = 0; /* a bit for each host that has started 1.1 with the old password */
     for (uint32_t second = 0; count_serving(1) < fleet.count; second++, pass_seconds(1)) {
-        REQUIRE(second < 200, "rules", "only %u hosts have gone back", count_serving(1));
+        REQUIRE(second < 330, "rules", "only %u hosts have gone back", count_serving(1));
         for (uint32_t i = 0; i < fleet.count; i++)
             stranded |= (uint64_t)(!worker_serves(WEB(i)) && program_next_value(WEB(i)) == 1) << i;
     }

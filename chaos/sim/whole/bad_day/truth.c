@@ -72,6 +72,7 @@ static uint32_t read_facts(const struct sim_host *host)
     const struct sim_program *program = &host->programs[PROGRAM_WEB];
     const struct keeper_status *worker = &program->keeper.status;
     const bool is_restarting = program->restart.step == RESTART_BEGUN && program->restart.order.id[0] != '\0';
+    const bool is_being_killed = program->core.state == STATE_RESTART_STOPPING && host->has_stuck_worker;
     const bool is_present = !host->is_down && !host->is_offline && host->asked_ms >= host->started_ms,
                is_up = worker_serves(program) && !program->is_drained,
                is_empty = program->link.version[0] == '\0' || program->core.journal.now.version[0] == '\0',
@@ -84,8 +85,7 @@ static uint32_t read_facts(const struct sim_host *host)
         [FACT_AWAY] = !is_present,
         [FACT_UP] = is_up,
         [FACT_DOWN] = !is_up,
-        [FACT_UNPROBED] = !is_up ||
-                          (is_restarting && truth_has_held(host, FACT_UNPROBED, world.now_ms - SECOND_MS)) ||
+        [FACT_UNPROBED] = !is_up || is_being_killed ||
                           (truth_has_held(host, FACT_UNPROBED, world.now_ms) &&
                            (is_switching || program->core.report.absence != ABSENCE_NONE ||
                             program->core.journal.owes_apply || program->core.state == STATE_LOADING_DEBT ||

@@ -25,8 +25,8 @@ enum fact {
     FACT_ERRORS,   /* some requests fail */
     FACT_BEARABLE, /* anything but a present, steady worker that fails all requests */
     FACT_USEFUL,   /* present and up, and bearable within TRUTH_ERRORS_MS */
-    FACT_UNPROBED, /* it has been down, and its agent has been busy with a switch, a restart or an `apply` ever since */
-    FACT_OWING, /* its `undrain` runs or has failed, so nothing shows whether it is still drained */
+    FACT_UNPROBED, /* it has been down, and its agent has been busy with a switch or an `apply` ever since; or its agent is trying in vain to stop it */
+    FACT_OWING,    /* its `undrain` runs or has failed, so nothing shows whether it is still drained */
     FACT_COUNT
 };
 

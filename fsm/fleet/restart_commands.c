@@ -1,6 +1,7 @@
 /* The commands that start, stop and resume a restart. Changes of settings start, stop and resume in the same way. */
 #include <string.h>
 
+#include "base/revision.h"
 #include "fsm/answers.h"
 #include "fsm/commands.h"
 #include "fsm/fleet/older/older.h"
@@ -41,15 +42,17 @@ void restart_take_over(struct apply *apply, const char *artifact)
         older_convert(apply, artifact);
 }
 
-/* Since level 8, a change of settings replaces another, as a release does. It must not cancel an undo. */
+/* Since level 8, a change of settings replaces another, as a release does. It must not cancel an undo, unless it is the undo of that. */
 static bool is_held_up_by(const struct apply *apply, const struct restart_request *request,
                           const struct restart *rival)
 {
     if (rival->phase != RESTART_RUNNING || rival->is_automatic ||
         (request->is_undo && !rival->request.is_undo))
         return false;
+    const bool gives_it_up =
+        request->is_undo && !revisions_are_same(request->revision, rival->request.revision);
     return apply->level < LEVEL_8 || request->revision == NULL ||
-           (rival->request.is_undo && rival->is_at_work);
+           (rival->request.is_undo && rival->is_at_work && !gives_it_up);
 }
 
 static bool check_start(struct apply *apply, const struct restart_request *request,

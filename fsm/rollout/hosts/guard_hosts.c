@@ -12,6 +12,7 @@
 #include "fsm/fleet/maintenance.h"
 #include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/gates/guard.h"
+#include "fsm/rollout/gates/start_gate.h"
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/hosts/starts.h"
@@ -453,7 +454,7 @@ static bool is_watched(const struct seat *seat)
 static bool awaits_monitor(const struct seat *seat)
 {
     const struct plan *plan = seat->plan;
-    return seat->node.stage == plan->current &&
+    return seat->node.stage == plan->current && !start_plan_has_trouble(plan) &&
            (plan->current == 0 || seat->node.unproven || !plan_kind(plan)->waits_for_proof);
 }
 

@@ -257,7 +257,11 @@ static bool check_peer(void *context, const struct host *host, const struct host
 static bool may_watch_long(const struct slots *self, const struct plan *plan)
 {
     struct hurry_search search = {.plan = plan};
-    if (self->apply->level < LEVEL_8 || plan->budget.is_final || plan->guard.regression.failing > 0 ||
+    const struct plan_regression *regression = &plan->guard.regression;
+    const bool has_regressed =
+        regression->failing > 0 &&
+        regression->wall_ms <= store_wall_ms(store_meta(self->apply->store), plan->ended_ms);
+    if (self->apply->level < LEVEL_8 || plan->budget.is_final || has_regressed ||
         plan_was_moved_automatically(plan))
         return false;
     peers_visit(&(struct peers){.reader = apply_reader(self->apply),

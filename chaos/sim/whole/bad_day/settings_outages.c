@@ -171,7 +171,7 @@ static void settings_that_free_a_rollback_keep_their_proof(void)
     await_value(2, 3, 1);
 }
 
-static void stopped_undo_sends_its_hosts_back(void)
+static void begin_undo_that_hangs(void)
 {
     open_with_settings(3);
     complete_value();
@@ -180,10 +180,23 @@ static void stopped_undo_sends_its_hosts_back(void)
     await_value(1, 2, 60);
     AWAIT(count_serving(1) < 2, 2 * MINUTE_MS, "rules", "the workers don't hang");
     pass_seconds(8);
-    REQUIRE(way_out_advises("settings undo web --revision 3"), "rules",
-            "`status` doesn't say how to give the undo up");
+}
+
+static void stopped_undo_sends_its_hosts_back(void)
+{
+    begin_undo_that_hangs();
     (void)people_send("/v1/restarts/web/stop", "{'reason': 'r'}");
     await_value(2, 3, 200);
+}
+
+static void running_undo_is_given_up_as_advised(void)
+{
+    begin_undo_that_hangs();
+    REQUIRE(way_out_advises("settings undo web --revision 3"), "rules",
+            "`status` doesn't say how to give the undo up");
+    const char *refusal = people_send("/v1/settings/web/undo", "{'revision': 3, 'reason': 'r'}");
+    REQUIRE(refusal == NULL, "rules", "the advice is refused: %s", refusal);
+    await_value(2, 3, 45);
 }
 
 void play_settings_outages(void)
@@ -201,6 +214,7 @@ void play_settings_outages(void)
         failed_restart_stays_stopped_after_a_repair,
         settings_that_free_a_rollback_keep_their_proof,
         stopped_undo_sends_its_hosts_back,
+        running_undo_is_given_up_as_advised,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

@@ -64,7 +64,7 @@ struct wanted_start start_find_wish(const struct slots *slots, const struct seat
     const struct seats *seats = slots->seats;
     const struct plan_node *node = &seat->node;
     return wanted_revision(&(struct start_picture){
-        .is_open = seat->plan->start.revision != NULL && start_plan_watches(seat->plan, node),
+        .is_open = plan_kind(seat->plan)->way_back == BACK_BY_RETURN && start_plan_watches(seat->plan, node),
         .has_arrived = seat_has_arrived(seats, seat),
         .has_failed = node->state == NODE_FAILED,
         .has_way_back = node->start.has_way_back,

@@ -74,7 +74,8 @@ static void host_that_fails_its_requests_is_repaired_before_one_that_is_down(voi
     (void)set_pool(1, "");
     assert_turns("0");
     end_order(0, ARRIVES);
-    assert_turns("4");
+    assert_turns(""); /* its errors may be those of an outage that has just ended */
+    assert_string_equal(await_turns(10), "4");
     end_order(4, ARRIVES);
     assert_turns("1");
 }
@@ -390,7 +391,7 @@ static void restart_passes_a_host_that_fails_as_before(void **state)
     assert_string_equal(await_turns(25), "1");
 }
 
-static void repaired_first_host_stays_through_an_outage_of_all(void **state)
+static void repaired_first_host_waits_a_minute_in_an_outage_of_all(void **state)
 {
     (void)state;
     fail_everywhere();
@@ -400,13 +401,15 @@ static void repaired_first_host_stays_through_an_outage_of_all(void **state)
     assert_turns("");
     tell(0, FAILING);
     assert_string_equal(await_turns(20), ""); /* the others may only be slow to show it */
-    for (uint32_t checks = 0; checks < 10; checks++) {
+    for (uint32_t checks = 0; checks < 6; checks++) {
         fail_everywhere();
         watch(1000, 1000);
         wait_seconds(5);
     }
     assert_string_equal(find_holders(revision), "111111");
     assert_int_equal(find_restart(NULL).failed.count, 0);
+    assert_string_equal(await_turns(20), "0");
+    assert_int_equal(find_restart(NULL).failed.count, 1);
 }
 
 static void correction_does_not_await_a_start_that_is_in_vain(void **state)
@@ -456,7 +459,7 @@ int main(void)
         START_TEST(three_first_hosts_that_fail_as_before_stop_it_until_a_person_resumes),
         START_TEST(host_with_a_fault_of_its_own_keeps_no_repair_from_the_others),
         START_TEST(restart_passes_a_host_that_fails_as_before),
-        START_TEST(repaired_first_host_stays_through_an_outage_of_all),
+        START_TEST(repaired_first_host_waits_a_minute_in_an_outage_of_all),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

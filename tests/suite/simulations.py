@@ -86,6 +86,7 @@ PINNED_WITH_SETTINGS = {
     "undo_passes_a_first_host_that_stays_down": "sim-whole --scenario sick-day --minutes 1 --seeds 17995661310514..17995661310514",
     "failed_restart_keeps_the_window": "sim-whole --scenario bad-day --minutes 2 --seeds 17995659850277..17995659850277",
     "down_host_takes_no_first_stage_unasked": "sim-whole --scenario sick-day --minutes 1 --seeds 17995669981137..17995669981137",
+    "resume_is_not_advised_when_no_host_can_try": "sim-whole --scenario sick-day --minutes 1 --seeds 17995700170026..17995700170026",
     "passed_over_host_finds_no_slot": "sim-whole --scenario bad-day --minutes 2 --seeds 17995588480226..17995588480226",
 }
 FIXED = {

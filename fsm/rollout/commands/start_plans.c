@@ -271,7 +271,7 @@ bool start_plan_resume(struct apply *apply, struct plan *plan, const char *reaso
     if (start_plan_has_failed_everywhere(plan)) {
         apply_refuse(
             apply, RESULT_RESTART_PHASE,
-            "these settings have failed on every host, so none is left to continue with. Correct them with "
+            "these settings have failed on every host that can try them, so none is left. Correct them with "
             "autonomy settings set, or take them back with autonomy settings undo");
         return false;
     }

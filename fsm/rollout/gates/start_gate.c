@@ -39,19 +39,22 @@ bool start_plan_watches(const struct plan *plan, const struct plan_node *node)
                                        !start_plan_leaves_unfinished(plan));
 }
 
+static bool needs_proof(const struct plan *plan)
+{
+    return plan->start.is_new && !plan->start.is_undo && plan->start.has_users && plan->current == 0;
+}
+
 bool start_plan_has_nothing_to_do(const struct plan *plan)
 {
-    const struct plan_start *start = &plan->start;
-    const bool needs_proof = start->is_new && !start->is_undo && start->has_users && plan->current == 0;
-    return plan_orders_starts(plan) && guard_count_scope(plan) == 0 && !needs_proof &&
-           (plan->outside.state[NODE_FAILED] == 0 || start->resumed_ms != 0 || plan->current > 0);
+    return plan_orders_starts(plan) && guard_count_scope(plan) == 0 && !needs_proof(plan) &&
+           (plan->outside.state[NODE_FAILED] == 0 || plan->start.resumed_ms != 0 || plan->current > 0);
 }
 
 bool start_plan_has_failed_everywhere(const struct plan *plan)
 {
     const uint64_t failed = plan_sum(plan, NODE_FAILED);
     return (plan->start.is_new || plan->start.is_undo) && plan_is_under_way(plan) && failed > 0 &&
-           failed == plan->node_count;
+           (failed == plan->node_count || (needs_proof(plan) && guard_count_scope(plan) == 0));
 }
 
 bool start_plan_awaits_first_host(const struct plan *plan)

@@ -28,8 +28,8 @@ bool start_plan_watches_at_rest(const struct plan *plan);
 /** Can the plan complete without a further host? A new revision needs one, unless no version has ever
  * served in its scope. */
 bool start_plan_has_nothing_to_do(const struct plan *plan);
-/** Has the revision failed on every host? Then the plan can't be resumed, since a completed revision goes
- * to every new host without a proof. */
+/** Has the revision failed on every host that can try it? Then the plan can't be resumed, since a completed
+ * revision goes to every new host without a proof. */
 bool start_plan_has_failed_everywhere(const struct plan *plan);
 /** Is no host able to try the new revision, as when all are stopped or drained? Then the plan can't be
  * resumed. */

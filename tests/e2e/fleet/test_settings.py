@@ -10,6 +10,7 @@ import signal
 import tarfile
 import threading
 
+from attention.test_verdict import dead
 from services import redis_shop
 from support.edge import Archive, get, steady
 from support.harness import ROOT, Cluster, cli, cli_env, main, wait_for
@@ -363,11 +364,19 @@ def restore_and_adopt(shop, copy):
 
 
 def test_restore_revives_no_change_that_was_taken_back():
+    """The agents stand still until the backup is made. A later backup would know the canary's arrival, and roll back at its return."""
+    def is_running():
+        return any(row["phase"] == "running" for row in shop.cluster.wait_leader().ask("GET", "/v1/restarts").json()["items"])
+
     with redis_shop.shop(2) as shop, concurrent.futures.ThreadPoolExecutor(1) as pool:
         assert shop.change_user(f">{NEW}")
-        pool.submit(shop.set_password, NEW, prove="8s")
-        wait_for("the canary", lambda: shop.passwords()[0] == NEW, 90)
-        copy = back_up(shop.cluster)
+        with contextlib.ExitStack() as frozen:
+            for host in shop.hosts:
+                frozen.enter_context(dead(host))
+            pool.submit(shop.set_password, NEW, prove="8s")
+            wait_for("the change", is_running)
+            copy = back_up(shop.cluster)
+        wait_for("the canary", lambda: NEW in shop.passwords(), 90)
         shop.run("settings", "undo", "shop", *PROD, "--prove", "1s")
         restore_and_adopt(shop, copy)
         assert "restored from a backup" in shop.conditions()["settings_unfinished"] and steady(lambda: shop.passwords() == [OLD] * 2)

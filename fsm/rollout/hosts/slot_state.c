@@ -302,8 +302,7 @@ void slots_await_settings(const struct slots *self)
     const struct seats *seats = self->seats;
     const char *first_host = NULL;
     for (const struct seat *seat = seats->all + seats->count; seat < seats->all + seats->total; seat++)
-        if (seat->there && seat->plan->current == 0 && !seat->plan->start.is_undo &&
-            start_plan_joins_rollback(seat->plan))
+        if (seat->there && seat->plan->current == 0 && start_plan_joins_rollback(seat->plan))
             first_host = seat->plan->guard.canary;
     for (const struct seat *seat = seats->all; first_host != NULL && seat < seats->all + seats->count;
          seat++) {

@@ -23,11 +23,16 @@ static bool is_up(const struct seats *seats)
     return standing_last(&seats->host, seats->row) == STANDING_UP;
 }
 
+static struct peers peers_of(const struct slots *slots, const struct seat *seat)
+{
+    return (struct peers){
+        .reader = apply_reader(slots->apply), .host_id = slots->seats->host.host_id, .plan = seat->plan};
+}
+
 static struct peer_rates find_peer_rates(const struct slots *slots, const struct seat *seat,
                                          enum failing than)
 {
-    const struct peers peers = {
-        .reader = apply_reader(slots->apply), .host_id = slots->seats->host.host_id, .plan = seat->plan};
+    const struct peers peers = peers_of(slots, seat);
     return peers_find_rates(&peers, NULL, than);
 }
 
@@ -72,14 +77,20 @@ bool start_host_needs_repair(const struct seats *seats, const struct plan *plan)
                                (plan->start.has_met_trouble ? FAILS_MANY : FAILS_NEARLY_ALL);
 }
 
+/* Did the first host fail requests before its turn, and does no peer do better than that? */
+static bool meets_outage(const struct slots *slots, const struct seat *seat)
+{
+    const struct peers peers = peers_of(slots, seat);
+    return seat->node.start.failing != FAILS_FEW && plan_kind(seat->plan)->way_back == BACK_BY_RETURN &&
+           !peers_confirm_better(slots->apply, &peers, seat->node.start.failing);
+}
+
 void start_note_first_host(const struct slots *slots, const struct seat *seat)
 {
     struct plan_start *start = &seat->plan->start;
-    const bool is_failing = seat->node.start.failing != FAILS_FEW;
-    start->has_met_trouble |= is_failing;
+    start->has_met_trouble |= seat->node.start.failing != FAILS_FEW;
     start->was_hopeless = start_host_is_hopeless(slots->seats);
-    start->was_outage =
-        is_failing && plan_kind(seat->plan)->way_back == BACK_BY_RETURN && !has_better_peer(slots, seat);
+    start->was_outage = meets_outage(slots, seat);
     start->recovered_ms = 0;
     start->has_faltered = false;
 }
@@ -139,7 +150,8 @@ bool start_host_is_doubtful(const struct seats *seats, const struct seat *seat)
     const struct plan *plan = seat->plan;
     const bool is_first_trial = !plan->start.is_automatic && plan->current == 0 && plan_is_under_way(plan),
                has_no_baseline = plan->start.is_undo ||
-                                 (plan->start.has_met_trouble && plan_sum(plan, NODE_ACTIVATED) > 1) ||
+                                 ((plan->start.has_met_trouble || plan->start.was_hopeless) &&
+                                  plan_sum(plan, NODE_ACTIVATED) > 1) ||
                                  seat->node.start.failing == FAILS_NEARLY_ALL;
     if (seat->node.state != NODE_ACTIVATED || !is_up(seats) || !seat_has_arrived(seats, seat))
         return false;
@@ -314,10 +326,13 @@ static void forget_old_trouble(const struct slots *slots, struct seat *seat)
 static void note_recovery(const struct slots *slots, const struct seat *seat)
 {
     struct plan_start *start = &seat->plan->start;
-    if (seat->node.stage == 0)
-        start->recovered_ms = is_still_in_outage(slots->seats, seat) && has_better_peer(slots, seat)
-                                  ? plan_earlier(start->recovered_ms, slots->apply->time_ms)
-                                  : 0;
+    if (seat->node.stage != 0)
+        return;
+    if (!start->was_outage && seat->plan->current == 0) /* the better peer may have been dead */
+        start->was_outage = meets_outage(slots, seat);
+    start->recovered_ms = is_still_in_outage(slots->seats, seat) && has_better_peer(slots, seat)
+                              ? plan_earlier(start->recovered_ms, slots->apply->time_ms)
+                              : 0;
 }
 
 /* A first host that failed as badly before its turn passes every comparison with its own past, and the monitor takes minutes.

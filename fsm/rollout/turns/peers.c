@@ -15,6 +15,9 @@
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/turns/standing.h"
 
+#define WITNESS_MS                                                                                           \
+    10000u /* after which a host that owes an answer has no rate: less than a new worker's warm-up */
+
 #define RUN_HOSTS   32u  /* of one range of keys */
 #define RUN_FOREIGN 256u /* hosts of other environments, after which a run gives up */
 #define RUN_FIRST   4u   /* names that are read ahead of the others; most searches end among them */
@@ -198,25 +201,45 @@ bool peers_have_one_left(const struct peers *self)
 }
 
 struct rate_search {
+    const struct store_meta *meta;
     const char *version;
     enum failing failing;
     struct peer_rates rates;
+    struct arena *arena;     /* NULL: nobody wants the two below */
+    const char *better_host; /* NULL: none */
+    uint64_t asked_ms;       /* when that host was last asked */
 };
 
 static bool note_rate(void *context, const struct host *host, const struct host_artifact *row)
 {
     struct rate_search *self = context;
-    if (standing_of(host, row) == STANDING_UP &&
-        (self->version == NULL || text_same(row->told.version, self->version)))
-        self->rates = (struct peer_rates){true, standing_failing(host, row) < self->failing};
+    if (standing_of(host, row) != STANDING_UP ||
+        (self->version != NULL && !text_same(row->told.version, self->version)) ||
+        (self->meta->level >= LEVEL_8 && evidence_is_overdue(host, row, self->meta->time_ms, WITNESS_MS)))
+        return true;
+    self->rates = (struct peer_rates){true, standing_failing(host, row) < self->failing};
+    if (self->rates.any_does_better && self->arena != NULL) {
+        self->better_host = arena_printf(self->arena, "%s", host->host_id);
+        self->asked_ms = row->evidence.asked_ms;
+    }
     return !self->rates.any_does_better;
 }
 
 struct peer_rates peers_find_rates(const struct peers *self, const char *version, enum failing failing)
 {
-    struct rate_search search = {.version = version, .failing = failing};
+    struct rate_search search = {.meta = reader_meta(self->reader), .version = version, .failing = failing};
     peers_visit(self, note_rate, &search);
     return search.rates;
+}
+
+bool peers_confirm_better(struct apply *apply, const struct peers *self, enum failing failing)
+{
+    struct rate_search search = {
+        .meta = reader_meta(self->reader), .failing = failing, .arena = apply->arena};
+    peers_visit(self, note_rate, &search);
+    if (search.better_host != NULL && search.asked_ms < self->plan->created_ms)
+        evidence_ask(apply, search.better_host, peers_artifact(self));
+    return search.rates.any_does_better;
 }
 
 /* --- partners --- */

@@ -30,6 +30,8 @@ struct peer_rates {
 };
 /** @param version  only the peers that have it; NULL: all  @param failing  of the host that they are compared with */
 struct peer_rates peers_find_rates(const struct peers *self, const char *version, enum failing failing);
+/** Does a peer fail fewer requests? It may have just died, so the plan asks it once, and it stops counting if it doesn't answer. */
+bool peers_confirm_better(struct apply *apply, const struct peers *self, enum failing failing);
 /** Asks the host's partners under one_per that weren't asked since `fresh_ms`; they are busy until they answer.
  * @return whether there were any. Then the plan has changed */
 bool peers_ask_partners(struct apply *apply, struct plan *plan, const struct host *host, uint64_t fresh_ms);

@@ -199,6 +199,34 @@ static void running_undo_is_given_up_as_advised(void)
     await_value(2, 3, 45);
 }
 
+static void false_repair_of_down_hosts_is_taken_back(void)
+{
+    open_with_settings(4);
+    revoke_password(true);
+    set_value((struct sim_value){0}, 300);
+    await_value(2, fleet.count, 100);
+    day.values[1].is_outdated = false;
+    pass_seconds(world_draw(20, 60));
+    spoil_value(2);
+    await_value(1, fleet.count, 180);
+}
+
+static void dead_host_is_no_better_peer(void)
+{
+    open_with_settings(3);
+    agent_crash(&fleet.hosts[0], 20 * MINUTE_MS);
+    fail_requests_everywhere(true);
+    pass_seconds(world_draw(22, 30));
+    day.values[1].fails_from_ms = world.now_ms;
+    set_value((struct sim_value){0}, 300);
+    pass_seconds(70);
+    fail_requests_everywhere(false);
+    pass_seconds(1);
+    REQUIRE(worker_value(WEB(1)) == 2 || worker_value(WEB(2)) == 2, "rules",
+            "no host has kept the only password that works");
+    await_value(2, 2, 90);
+}
+
 void play_settings_outages(void)
 {
     static void (*const rows[])(void) = {
@@ -215,6 +243,8 @@ void play_settings_outages(void)
         settings_that_free_a_rollback_keep_their_proof,
         stopped_undo_sends_its_hosts_back,
         running_undo_is_given_up_as_advised,
+        false_repair_of_down_hosts_is_taken_back,
+        dead_host_is_no_better_peer,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

@@ -16,6 +16,7 @@
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/wanted/seat.h"
 
 #define REQUEST_ROWS(prove_help)                                                                             \
     ROW(settings_request, artifact, FIELD_NAME, .required = true),                                           \
@@ -213,7 +214,21 @@ static bool admit_scope(struct change *self)
     return true;
 }
 
-static const char *find_release(const struct change *self)
+static bool is_releasing(const struct apply *apply, const struct plan *plan)
+{
+    return plan->phase == PLAN_ACTIVE ||
+           (apply->level >= LEVEL_8 && plan->phase == PLAN_PAUSED && plan_exposed(plan) > 0);
+}
+
+static bool is_watched_rollback(const struct apply *apply, const struct plan *plan)
+{
+    return apply->level >= LEVEL_8 && plan_is_guarded(plan) && plan_is_withdrawn(plan) &&
+           plan_exposed(plan) > 0 && plan->guard.spec.prove_seconds >= SETTINGS_LATER_SECONDS &&
+           !plan->budget.is_final && !plan_was_moved_automatically(plan);
+}
+
+static const char *find_plan(const struct change *self,
+                             bool (*matches)(const struct apply *, const struct plan *))
 {
     struct apply *apply = self->apply;
     const char *plan_ids[PLAN_STARTED_MAX], *found = NULL;
@@ -224,9 +239,7 @@ static const char *find_release(const struct change *self)
         struct apply_part part;
         struct plan plan;
         apply_part_begin(apply, &part);
-        if (plan_read_alone(apply_reader(apply), plan_ids[i], apply->arena, &plan) &&
-            (plan.phase == PLAN_ACTIVE ||
-             (apply->level >= LEVEL_8 && plan.phase == PLAN_PAUSED && plan_exposed(&plan) > 0)) &&
+        if (plan_read_alone(apply_reader(apply), plan_ids[i], apply->arena, &plan) && matches(apply, &plan) &&
             budget_meets_labels(&plan, reach.labels, reach.label_count))
             found = plan_ids[i];
         apply_part_end(apply, &part);
@@ -243,7 +256,7 @@ static bool permit_set(struct change *self)
                                              .despite_count = self->request->despite_count,
                                              .despite_ms = UINT64_MAX};
     const char *freeze = freeze_find(apply_reader(apply), &question, apply->arena),
-               *release = overrides(self, "release") ? NULL : find_release(self);
+               *release = overrides(self, "release") ? NULL : find_plan(self, is_releasing);
     if (freeze != NULL)
         apply_refuse_with(apply, RESULT_SWITCH_ACTIVE, "kill_switch", freeze,
                           "%s is frozen by kill switch %s. For an urgent fix, add --despite %s",
@@ -680,6 +693,9 @@ static void undo_settings(struct apply *apply, const void *body)
                                *in_force = settings_find_note(&self.history, self.scope.completed);
     const bool is_unfinished = self.scope.pending != NULL || self.scope.is_unsettled;
     self.restart.is_undo = true;
+    /* Hosts get the undo together with their rollback, so it must not cut that one's watch short. */
+    if (self.request->prove_seconds == 0 && find_plan(&self, is_watched_rollback) != NULL)
+        self.restart.healthy_seconds = SETTINGS_LATER_SECONDS;
     if (self.history.count > 0 &&
         (asked == 0 || asked == (newest->undoes != 0 ? newest->undoes : newest->number)) &&
         follow_running(&self, true,

@@ -394,18 +394,19 @@ static const struct command settings_set_row = {
     .mcp = {.kind = MCP_LEFT_OUT, .why = "secrets must not pass through a model"},
 };
 
-static const struct flag with_undo[] = {SCOPE_FLAG,
-                                        {.name = "revision",
-                                         .type = FLAG_NUMBER,
-                                         .value = "N",
-                                         .help = "the one to take back; the newest when absent"},
-                                        PROVE_FLAG("how long each host must stay healthy; 10s when absent"),
-                                        PARALLEL_FLAG,
-                                        DESPITE_FLAG("override: one_per, adopted or plain"),
-                                        WAIT_FLAG,
-                                        REASON_OF_CHANGE_ROW,
-                                        DRY_RUN_ROW,
-                                        {0}};
+static const struct flag with_undo[] = {
+    SCOPE_FLAG,
+    {.name = "revision",
+     .type = FLAG_NUMBER,
+     .value = "N",
+     .help = "the one to take back; the newest when absent"},
+    PROVE_FLAG("how long each host must stay healthy; 10s when absent, or 1m beside a rollback"),
+    PARALLEL_FLAG,
+    DESPITE_FLAG("override: one_per, adopted or plain"),
+    WAIT_FLAG,
+    REASON_OF_CHANGE_ROW,
+    DRY_RUN_ROW,
+    {0}};
 
 static const struct command settings_undo_row = {
     .path = "settings undo",

@@ -227,6 +227,21 @@ static void dead_host_is_no_better_peer(void)
     await_value(2, 2, 90);
 }
 
+static void undo_of_both_keeps_the_rollbacks_watch(void)
+{
+    begin_beside_code(true);
+    day.prove_seconds = 60;
+    complete_release((struct sim_version){0});
+    complete_value();
+    day.values[1].hangs_ms = 25 * SECOND_MS;
+    (void)people_send("/v1/rollouts/h3/recover", "{'strategy': 'rollback', 'pace': 'staged', 'reason': 'r'}");
+    pass_seconds(world_draw(1, 12));
+    undo_value();
+    for (uint32_t second = 0; second < 120; second++, pass_seconds(1))
+        REQUIRE(count_on_value(2) >= 1 + (second < 45), "rules",
+                "the old settings have spread without the rollback's watch");
+}
+
 void play_settings_outages(void)
 {
     static void (*const rows[])(void) = {
@@ -245,6 +260,7 @@ void play_settings_outages(void)
         running_undo_is_given_up_as_advised,
         false_repair_of_down_hosts_is_taken_back,
         dead_host_is_no_better_peer,
+        undo_of_both_keeps_the_rollbacks_watch,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

@@ -113,7 +113,7 @@ FIXED = {
     "whole_tight_spots": "sim-whole --scenario tight-spot --seeds 1..20",
     "whole_rules": "sim-whole --scenario rules --seeds 1..68",  # each row twice
     "whole_settings_rules": "sim-whole --scenario settings-rules --seeds 1..126",  # each row three times
-    "whole_settings_outages": "sim-whole --scenario settings-outages --seeds 1..64",
+    "whole_settings_outages": "sim-whole --scenario settings-outages --seeds 1..68",
     "explore_three_hosts": "sim-whole --scenario explore --seeds 1..133",
     "explore_two_hosts": "sim-whole --scenario explore --seeds 134..266",
     "explore_settings": "sim-whole --scenario explore-settings --seeds 1..35",

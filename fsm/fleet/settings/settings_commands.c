@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/amount.h"
 #include "base/hash.h"
 #include "base/schema/shape.h"
 #include "fsm/commands.h"
@@ -16,6 +17,7 @@
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/turns/watch.h"
 #include "fsm/rollout/wanted/seat.h"
 
 #define REQUEST_ROWS(prove_help)                                                                             \
@@ -214,34 +216,44 @@ static bool admit_scope(struct change *self)
     return true;
 }
 
-static bool is_releasing(const struct apply *apply, const struct plan *plan)
+/** @return 0 for a plan that is of no interest */
+typedef uint64_t plan_measure_fn(const struct apply *apply, const struct plan *plan);
+
+static uint64_t is_releasing(const struct apply *apply, const struct plan *plan)
 {
     return plan->phase == PLAN_ACTIVE ||
            (apply->level >= LEVEL_8 && plan->phase == PLAN_PAUSED && plan_exposed(plan) > 0);
 }
 
-static bool is_watched_rollback(const struct apply *apply, const struct plan *plan)
+static uint64_t count_watch_seconds(const struct apply *apply, const struct plan *plan)
 {
-    return apply->level >= LEVEL_8 && plan_is_guarded(plan) && plan_is_withdrawn(plan) &&
-           plan_exposed(plan) > 0 && plan->guard.spec.prove_seconds >= SETTINGS_LATER_SECONDS &&
-           !plan->budget.is_final && !plan_was_moved_automatically(plan);
+    return apply->level >= LEVEL_8 && watch_has_first_host(plan) && plan_exposed(plan) > 0
+               ? watch_longest_ms(apply, plan) / 1000
+               : 0;
 }
 
-static const char *find_plan(const struct change *self,
-                             bool (*matches)(const struct apply *, const struct plan *))
+struct measured_plan {
+    const char *plan_id; /* NULL: none */
+    uint64_t measure;
+};
+
+/* The newest release on the change's hosts that has a measure. */
+static struct measured_plan find_plan(const struct change *self, plan_measure_fn *measure)
 {
     struct apply *apply = self->apply;
-    const char *plan_ids[PLAN_STARTED_MAX], *found = NULL;
+    const char *plan_ids[PLAN_STARTED_MAX];
+    struct measured_plan found = {};
     const struct restart_request reach = restart_narrow(apply_reader(apply), &self->restart, apply->arena);
     const uint32_t count =
         plan_started(apply_reader(apply), self->scope.artifact, apply->arena, PLAN_STARTED_MAX, plan_ids);
-    for (uint32_t i = 0; i < count && found == NULL; i++) {
+    for (uint32_t i = 0; i < count && found.plan_id == NULL; i++) {
         struct apply_part part;
         struct plan plan;
         apply_part_begin(apply, &part);
-        if (plan_read_alone(apply_reader(apply), plan_ids[i], apply->arena, &plan) && matches(apply, &plan) &&
+        if (plan_read_alone(apply_reader(apply), plan_ids[i], apply->arena, &plan) &&
             budget_meets_labels(&plan, reach.labels, reach.label_count))
-            found = plan_ids[i];
+            found.measure = measure(apply, &plan);
+        found.plan_id = found.measure != 0 ? plan_ids[i] : NULL;
         apply_part_end(apply, &part);
     }
     return found;
@@ -256,7 +268,7 @@ static bool permit_set(struct change *self)
                                              .despite_count = self->request->despite_count,
                                              .despite_ms = UINT64_MAX};
     const char *freeze = freeze_find(apply_reader(apply), &question, apply->arena),
-               *release = overrides(self, "release") ? NULL : find_plan(self, is_releasing);
+               *release = overrides(self, "release") ? NULL : find_plan(self, is_releasing).plan_id;
     if (freeze != NULL)
         apply_refuse_with(apply, RESULT_SWITCH_ACTIVE, "kill_switch", freeze,
                           "%s is frozen by kill switch %s. For an urgent fix, add --despite %s",
@@ -694,8 +706,9 @@ static void undo_settings(struct apply *apply, const void *body)
     const bool is_unfinished = self.scope.pending != NULL || self.scope.is_unsettled;
     self.restart.is_undo = true;
     /* Hosts get the undo together with their rollback, so it must not cut that one's watch short. */
-    if (self.request->prove_seconds == 0 && find_plan(&self, is_watched_rollback) != NULL)
-        self.restart.healthy_seconds = SETTINGS_LATER_SECONDS;
+    if (self.request->prove_seconds == 0)
+        self.restart.healthy_seconds =
+            amount_max(self.restart.healthy_seconds, find_plan(&self, count_watch_seconds).measure);
     if (self.history.count > 0 &&
         (asked == 0 || asked == (newest->undoes != 0 ? newest->undoes : newest->number)) &&
         follow_running(&self, true,

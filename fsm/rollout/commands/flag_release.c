@@ -11,6 +11,7 @@
 #include "fsm/fleet/host.h"
 #include "fsm/permissions.h"
 #include "fsm/rollout/commands/commands.h"
+#include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/storage.h"
 
@@ -235,9 +236,9 @@ static bool check_history(struct apply *apply, struct reader reader, const struc
                           const struct staged_flags *changed)
 {
     const struct staging staging = staging_read(reader, apply->arena);
-    bool is_withdrawn = staging_is_withdrawn(reader, changed), has_room = staging.count < STAGED_CHANGES_MAX;
-    for (size_t i = 0; i < request->guard.despite_count; i++)
-        is_withdrawn &= strcmp(request->guard.despite[i], plan_finding_names[FINDING_WITHDRAWN]) != 0;
+    const bool is_withdrawn = staging_is_withdrawn(reader, changed) &&
+                              !plan_guard_overrides(&request->guard, plan_finding_names[FINDING_WITHDRAWN]);
+    bool has_room = staging.count < STAGED_CHANGES_MAX;
     for (size_t i = 0; flag_release_key(request, i) != NULL; i++)
         has_room |= staging_find_flag(&staging, flag_release_name(reader, request, i, apply->arena)) != NULL;
     if (is_withdrawn)

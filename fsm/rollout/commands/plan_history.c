@@ -251,13 +251,9 @@ struct plan_findings plan_findings(struct reader reader, const struct plan *plan
 enum plan_finding plan_find_refusal(const struct plan *plan, const struct plan_findings *found)
 {
     const struct plan_guard_spec *spec = &plan->guard.spec;
-    for (enum plan_finding finding = 0; plan_is_guarded(plan) && finding < FINDING_COUNT; finding++) {
-        bool refuses = found->texts[finding] != NULL;
-        for (size_t i = 0; i < spec->despite_count; i++)
-            refuses &= strcmp(spec->despite[i], plan_finding_names[finding]) != 0;
-        if (refuses)
+    for (enum plan_finding finding = 0; plan_is_guarded(plan) && finding < FINDING_COUNT; finding++)
+        if (found->texts[finding] != NULL && !plan_guard_overrides(spec, plan_finding_names[finding]))
             return finding;
-    }
     return found->covers_bytes ? FINDING_BYTES : FINDING_COUNT;
 }
 

@@ -11,10 +11,10 @@
 #include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/turns/standing.h"
+#include "fsm/rollout/turns/watch.h"
 
-#define RECALL_MS     60000u /* for an answer after a withdrawn offer: the agent may have to change nodes */
-#define WARY_MS       60000u /* in which a short outage ends */
-#define LONG_WATCH_MS 60000u /* of the first host that goes back */
+#define RECALL_MS 60000u /* for an answer after a withdrawn offer: the agent may have to change nodes */
+#define WARY_MS   60000u /* in which a short outage ends */
 #define QUICK_LOOK_HOSTS_MAX 1000u /* each look takes a round through all hosts */
 
 /* --- the host --- */
@@ -222,61 +222,15 @@ static bool is_excused(const struct slots *self)
 
 /* --- the canary of a rollback --- */
 
-static bool has_canary(const struct plan *plan)
-{
-    return plan_is_withdrawn(plan) && plan->revert.pace == REVERT_STAGED;
-}
-
 static void set_canary(struct plan *plan, const char *host_id, uint64_t until_ms)
 {
     plan->budget.canary = host_id == NULL ? NULL : arena_printf(plan->arena, "%s", host_id);
     plan->budget.canary_ms = until_ms;
 }
 
-static bool suffers_from(const struct plan *plan, const struct host *host, const struct host_artifact *row)
-{
-    return row != NULL && version_same(host_last_status(row).version, plan->artifact.version) &&
-           standing_of(host, row) < STANDING_SILENT &&
-           (standing_last(host, row) != STANDING_UP || row->told.restarts > 0 ||
-            standing_failing(host, row) != FAILS_FEW);
-}
-
-struct hurry_search {
-    const struct plan *plan;
-    bool is_found;
-};
-
-static bool check_peer(void *context, const struct host *host, const struct host_artifact *row)
-{
-    struct hurry_search *search = context;
-    search->is_found = suffers_from(search->plan, host, row);
-    return !search->is_found;
-}
-
-/* A version that the cluster has found bad may harm its hosts in ways that their grades don't show. */
-static bool may_watch_long(const struct slots *self, const struct plan *plan)
-{
-    struct hurry_search search = {.plan = plan};
-    const struct plan_regression *regression = &plan->guard.regression;
-    const bool has_regressed =
-        regression->failing > 0 &&
-        regression->wall_ms <= store_wall_ms(store_meta(self->apply->store), plan->ended_ms);
-    if (self->apply->level < LEVEL_8 || plan->budget.is_final || has_regressed ||
-        plan_was_moved_automatically(plan))
-        return false;
-    peers_visit(&(struct peers){.reader = apply_reader(self->apply),
-                                .host_id = self->seats->host.host_id,
-                                .plan = plan},
-                check_peer, &search);
-    return !search.is_found;
-}
-
-/* A destination may die after its start, or fail its requests, so serving hosts wait. They wait longer while they all do well. */
 static uint64_t find_watch_end_ms(const struct slots *self, const struct plan *plan, uint64_t arrived_ms)
 {
-    const uint64_t proof_ms = stage_healthy_seconds(&plan->stages[plan->current]) * 1000;
-    const bool is_long = plan_is_guarded(plan) && proof_ms > BUDGET_ANSWER_MS && may_watch_long(self, plan);
-    return amount_max(arrived_ms + amount_min(proof_ms, is_long ? LONG_WATCH_MS : BUDGET_ANSWER_MS),
+    return amount_max(arrived_ms + watch_length_ms(self->apply, plan, self->seats->host.host_id),
                       evidence_unrated_until_ms(&self->seats->row->evidence));
 }
 
@@ -285,13 +239,13 @@ static void watch_first_arrival(const struct slots *self)
     const struct seats *seats = self->seats;
     for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++) {
         struct plan_budget *budget = &seat->plan->budget;
-        if (self->apply->level < LEVEL_8 || seats->row == NULL || !has_canary(seat->plan) ||
+        if (self->apply->level < LEVEL_8 || seats->row == NULL || !watch_has_first_host(seat->plan) ||
             budget->arrived_ms == 0 || budget->canary_ms == 0 || budget->canary == NULL)
             continue;
         if (version_same(budget->canary, seats->host.host_id))
             budget->canary_ms = find_watch_end_ms(self, seat->plan, budget->arrived_ms);
         else if (budget->canary_ms > budget->arrived_ms + BUDGET_ANSWER_MS &&
-                 suffers_from(seat->plan, &seats->host, seats->row))
+                 watch_finds_suffering(seat->plan, &seats->host, seats->row))
             plan_settle_ask(self->apply->errands, budget->canary, self->artifact);
     }
 }
@@ -307,9 +261,10 @@ void slots_await_settings(const struct slots *self)
     for (const struct seat *seat = seats->all; first_host != NULL && seat < seats->all + seats->count;
          seat++) {
         struct plan *plan = seat->plan;
-        if (has_canary(plan) && plan->budget.arrived_ms != 0 && plan_exposed(plan) > 0 &&
+        if (watch_has_first_host(plan) && plan->budget.arrived_ms != 0 && plan_exposed(plan) > 0 &&
             (plan->budget.canary == NULL || plan->budget.canary_ms != 0) &&
-            !suffers_from(plan, &seats->host, seats->row) && may_watch_long(self, plan))
+            !watch_finds_suffering(plan, &seats->host, seats->row) &&
+            watch_may_be_long(self->apply, plan, seats->host.host_id))
             set_canary(plan, plan->budget.canary != NULL ? plan->budget.canary : first_host,
                        amount_max(plan->budget.canary_ms, self->apply->time_ms + BUDGET_ANSWER_MS));
     }
@@ -331,7 +286,7 @@ static void note_repaired_arrival(const struct slots *self)
 {
     const struct seats *seats = self->seats;
     for (const struct seat *seat = seats->all; seat < seats->all + seats->count; seat++)
-        if (self->apply->level >= LEVEL_8 && self->holder == NULL && has_canary(seat->plan) &&
+        if (self->apply->level >= LEVEL_8 && self->holder == NULL && watch_has_first_host(seat->plan) &&
             version_same(seat->plan->budget.failed, seats->host.host_id) &&
             seat->node.state == NODE_REVERTED && seats->row != NULL &&
             evidence_has_good_rate(seats->row, self->apply->time_ms) && !is_down(self))
@@ -351,7 +306,7 @@ static void follow_canary(const struct slots *self, enum slot from, enum slot to
     struct plan_budget *budget = &plan->budget;
     const struct host_artifact *row = self->seats->row;
     const bool is_canary = version_same(budget->canary, self->seats->host.host_id);
-    if (!has_canary(plan) || (budget->arrived_ms != 0 && !is_canary))
+    if (!watch_has_first_host(plan) || (budget->arrived_ms != 0 && !is_canary))
         return;
     if (is_canary && to == SLOT_SWITCHING && is_switching(self))
         budget->canary_ms = 0;
@@ -670,9 +625,9 @@ void slots_take(struct slots *self, struct seat *seat)
     if (plan->budget.look_ms == 0 || plan->budget.look_ms > self->apply->time_ms + BUDGET_ANSWER_MS)
         plan->budget.look_ms =
             self->apply->time_ms + (seats->host.answers ? find_patience_ms(self) : plan_wave_ms(plan));
-    if (has_canary(plan))
+    if (watch_has_first_host(plan))
         plan->revert.offered_ms = self->apply->time_ms;
-    if (has_canary(plan) && is_up && plan->budget.arrived_ms == 0 && plan->budget.canary == NULL)
+    if (watch_has_first_host(plan) && is_up && plan->budget.arrived_ms == 0 && plan->budget.canary == NULL)
         set_canary(plan, seats->host.host_id, self->apply->time_ms + BUDGET_ANSWER_MS);
 }
 

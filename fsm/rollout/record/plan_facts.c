@@ -74,6 +74,14 @@ bool plan_is_guarded(const struct plan *plan)
     return plan->guard.spec.prove_seconds != 0;
 }
 
+bool plan_guard_overrides(const struct plan_guard_spec *spec, const char *name)
+{
+    for (size_t i = 0; i < spec->despite_count; i++)
+        if (text_same(spec->despite[i], name))
+            return true;
+    return false;
+}
+
 bool plan_has_old_rules(const struct plan *plan)
 {
     return plan->rules < LEVEL_4;

@@ -35,6 +35,8 @@ uint64_t monitor_scope(const struct plan *plan, uint64_t *hosts);
 bool plan_share_waits(const struct plan *plan);
 uint64_t stage_count_unanswered(const struct plan_stage *stage);
 bool plan_is_guarded(const struct plan *plan);
+/** Does its `despite` have this name? */
+bool plan_guard_overrides(const struct plan_guard_spec *spec, const char *name);
 /** Does it keep the laxer rules with which an early release created it? */
 bool plan_has_old_rules(const struct plan *plan);
 /** It makes no offers, opens no stage and runs no deadline. That lasts until it is saved after the freeze. */

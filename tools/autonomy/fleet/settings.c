@@ -400,7 +400,8 @@ static const struct flag with_undo[] = {
      .type = FLAG_NUMBER,
      .value = "N",
      .help = "the one to take back; the newest when absent"},
-    PROVE_FLAG("how long each host must stay healthy; 10s when absent, or 1m beside a rollback"),
+    PROVE_FLAG("how long each host must stay healthy; 10s when absent, or as long as a rollback beside it "
+               "may watch its first host"),
     PARALLEL_FLAG,
     DESPITE_FLAG("override: one_per, adopted or plain"),
     WAIT_FLAG,

@@ -154,6 +154,13 @@ static void failed_restart_stays_stopped_after_a_repair(void)
         REQUIRE(count_on_value(1) == 2, "rules", "the restart has continued with the revoked password");
 }
 
+static void roll_back_newest(void)
+{
+    const char *refusal = people_send(text_of("/v1/rollouts/h%u/recover", (uint32_t)fleet.shipped),
+                                      "{'strategy': 'rollback', 'pace': 'staged', 'reason': 'r'}");
+    REQUIRE(refusal == NULL, "rules", "the rollback is refused: %s", refusal);
+}
+
 /* Workers that run keep their connections, but none starts with the old password. */
 static void settings_that_free_a_rollback_keep_their_proof(void)
 {
@@ -161,7 +168,7 @@ static void settings_that_free_a_rollback_keep_their_proof(void)
     day.prove_seconds = 60;
     complete_release((struct sim_version){0});
     day.values[1].is_outdated = true;
-    (void)people_send("/v1/rollouts/h3/recover", "{'strategy': 'rollback', 'pace': 'staged', 'reason': 'r'}");
+    roll_back_newest();
     pass_seconds(world_draw(20, 60));
     set_value((struct sim_value){0}, 300);
     await_value(2, 1, 60);
@@ -230,16 +237,43 @@ static void dead_host_is_no_better_peer(void)
 static void undo_of_both_keeps_the_rollbacks_watch(void)
 {
     begin_beside_code(true);
-    day.prove_seconds = 60;
+    day.prove_seconds = world_draw(45, 90);
     complete_release((struct sim_version){0});
     complete_value();
+    day.versions[2].needs_value = world_chance(50);
     day.values[1].hangs_ms = 25 * SECOND_MS;
-    (void)people_send("/v1/rollouts/h3/recover", "{'strategy': 'rollback', 'pace': 'staged', 'reason': 'r'}");
+    roll_back_newest();
     pass_seconds(world_draw(1, 12));
     undo_value();
     for (uint32_t second = 0; second < 120; second++, pass_seconds(1))
         REQUIRE(count_on_value(2) >= 1 + (second < 45), "rules",
                 "the old settings have spread without the rollback's watch");
+}
+
+/* Workers stay up with the revoked password, and the version that they have gone back to can't start with the new one. */
+static void withdrawn_version_comes_back_with_the_password(void)
+{
+    begin_beside_code(true);
+    day.versions[1].needs_value = 1;
+    revoke_password(false);
+    roll_back("");
+    pass_seconds(world_draw(30, 90));
+    set_value((struct sim_value){0}, 15);
+    pass_seconds(world_draw(60, 200));
+    if (world_chance(50)) {
+        (void)people_send("/v1/restarts/web/resume", "{'reason': 'r'}");
+        pass_seconds(world_draw(30, 90));
+    }
+    const char *refusal = people_send(
+        "/v1/rollouts",
+        text_of("{'plan_id': 'again', 'artifact': {'name': 'web', 'version': '1.2'%s}, 'publish': true, "
+                "'stages': [{}], "
+                "'guard': {'prove_seconds': 20, 'despite': ['withdrawn', 'settings']}, 'reason': 'r'}",
+                fleet_name_file(2)));
+    REQUIRE(refusal == NULL, "rules", "the release is refused: %s", refusal);
+    await_value(2, 3, 600);
+    await_serving(2, 3, 1);
+    await_completed(2, 600);
 }
 
 void play_settings_outages(void)
@@ -261,6 +295,7 @@ void play_settings_outages(void)
         false_repair_of_down_hosts_is_taken_back,
         dead_host_is_no_better_peer,
         undo_of_both_keeps_the_rollbacks_watch,
+        withdrawn_version_comes_back_with_the_password,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

@@ -4,6 +4,8 @@
 
 #include "fsm/fleet/host_status.h"
 #include "fsm/fleet/settings/settings.h"
+#include "fsm/rollout/record/record.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/turns/standing.h"
 #include "fsm/sealed.h"
 
@@ -109,6 +111,18 @@ static bool is_down_on_both(const struct host *host, const struct host_artifact 
            start->outcome != HOST_RESTARTED && standing_last(host, row) == STANDING_DOWN;
 }
 
+/* The version has been rolled back with the completed revision, and this host has nothing to lose from the other one. */
+static bool is_second_release(struct reader reader, const struct host *host, const struct host_artifact *row,
+                              const struct restart *change)
+{
+    struct plan plan;
+    SCOPED_ARENA(arena, PLAN_ARENA_BYTES);
+    return !change->request.is_undo && change->phase == RESTART_STOPPED && row->action != HOST_REVERT &&
+           host_row_has_offer(row) && standing_failing(host, row) == FAILS_NEARLY_ALL &&
+           plan_read_alone(reader, row->plan_id, &arena, &plan) &&
+           plan_guard_overrides(&plan.guard.spec, "withdrawn");
+}
+
 /* A new version may need the pending revision, which a host that is down on both can't get otherwise. Its retries take both in turns.
  * The parity of an attempt's bits has no period, so each of its versions meets each revision.
  * @return NULL: the offer brings none */
@@ -122,7 +136,8 @@ static const char *find_revision_of_offer(struct reader reader, const struct hos
         !settings_find_restart(reader, scope, arena, &change) ||
         settings_hinder_turn(reader, &change.request, host, arena) != NULL)
         return NULL;
-    if (row->action == HOST_REVERT && change.joins_rollback)
+    if ((row->action == HOST_REVERT && change.joins_rollback) ||
+        is_second_release(reader, host, row, &change))
         return scope->pending;
     if (!is_down_on_both(host, row, &change))
         return NULL;

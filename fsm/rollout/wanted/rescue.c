@@ -2,6 +2,7 @@
 
 #include "fsm/fleet/host_status.h"
 #include "fsm/recovered.h"
+#include "fsm/rollout/gates/budget.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/turns/standing.h"
@@ -154,8 +155,9 @@ struct others {
     const struct plan *plan;
     const char *destination, *way;
     uint64_t now_ms;
-    bool has_arrival, has_try, is_way_run, does_way_serve;
+    bool has_arrival, has_try, is_way_run;
     uint64_t serving_ms; /* since when the plan's version has served the longest; 0: it serves nowhere */
+    uint64_t way_ms;     /* the same for the way */
 };
 
 static bool look_at_peer(void *context, const struct host *host, const struct host_artifact *row)
@@ -168,7 +170,7 @@ static bool look_at_peer(void *context, const struct host *host, const struct ho
     self->has_try |= row->lease == LEASE_HELD && self->now_ms < row->lease_ms + TRY_MS;
     if (version_same(host_last_status(row).version, self->way)) {
         self->is_way_run = true;
-        self->does_way_serve |= row->evidence.healthy_ms != 0;
+        self->way_ms = plan_earlier(self->way_ms, row->evidence.healthy_ms);
     }
     if (version_same(row->told.version, self->plan->artifact.version))
         self->serving_ms = plan_earlier(self->serving_ms, row->evidence.healthy_ms);
@@ -186,8 +188,12 @@ enum rescue_verdict rescue_judge(struct reader reader, const struct rescue *resc
     peers_visit(&(struct peers){.reader = reader, .host_id = seats->host.host_id, .plan = plan}, look_at_peer,
                 &others);
     const bool is_outage =
-        rescue->is_older && !plan_is_withdrawn(plan) && others.is_way_run && !others.does_way_serve;
-    const bool is_due = !others.has_try && now_ms >= others.serving_ms + RESCUE_PATIENCE_MS &&
+        rescue->is_older && !plan_is_withdrawn(plan) && others.is_way_run && others.way_ms == 0;
+    /* When an outage ends, this host may pass its next probe too. */
+    const bool is_recovering =
+        reader_meta(reader)->level >= LEVEL_8 && now_ms < others.way_ms + BUDGET_ANSWER_MS;
+    const bool is_due = !others.has_try && !is_recovering &&
+                        now_ms >= others.serving_ms + RESCUE_PATIENCE_MS &&
                         seats_moment(reader, now_ms) >= plan->ended_ms + RESCUE_PATIENCE_MS &&
                         standing_is_down_since(&seats->host, seats->row,
                                                now_ms - (is_outage ? OUTAGE_MS : RESCUE_PATIENCE_MS));

@@ -6,6 +6,7 @@
 #include "chaos/sim/whole/bad_day/rule_steps.h"
 #include "chaos/sim/whole/releases.h"
 #include "chaos/sim/whole/scenarios.h"
+#include "fsm/rollout/gates/guard.h"
 
 /* 1.2 has completed, and 1.1 no longer starts. The operator undoes it while the database is away. */
 static void undo_in_outage(struct sim_version version, const char *more)
@@ -377,6 +378,30 @@ static void shared_outage_from_the_switch_on_is_spared(void)
     expect_no_rollback();
 }
 
+static void expect_no_hold(void)
+{
+    struct plan plan;
+    SCOPED_ARENA(arena, FLEET_ARENA);
+    truth_update();
+    if (fleet_plan(reference_view(), 2, &arena, &plan))
+        REQUIRE(guard_find_wait(&plan) == NULL, "rules", "the release waits: %s", guard_find_wait(&plan));
+}
+
+/* As `outage-fails-probes` of tools/zoo. A command that follows the release ends at the shortest hold. */
+static void outage_that_fails_probes_holds_no_release(void)
+{
+    struct sim_program *canary = begin_long_proof(4);
+    pass_seconds(world_draw(40, 100));
+    world.after_alarm = expect_no_hold;
+    trouble_set_outage(OUTAGE_PROBES);
+    pass_seconds(world_draw(125, 175));
+    program_set_unhealthy(canary, true); /* its next probe comes after those of the others */
+    trouble_set_outage(OUTAGE_NONE);
+    pass_seconds(world_draw(1, 10));
+    program_set_unhealthy(canary, false);
+    expect_outcome(2, "completed");
+}
+
 /* --- unrated workers --- */
 
 /* A new worker has its twentieth request after 40 s. */
@@ -525,6 +550,7 @@ void play_rules(void)
         version_that_served_unseen_is_a_way_up,
         earlier_open_version_is_a_way_up,
         acknowledgement_hides_no_failed_host,
+        outage_that_fails_probes_holds_no_release,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

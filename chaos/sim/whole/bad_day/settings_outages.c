@@ -253,26 +253,23 @@ static void undo_of_both_keeps_the_rollbacks_watch(void)
 /* Workers stay up with the revoked password, and the version that they have gone back to can't start with the new one. */
 static void withdrawn_version_comes_back_with_the_password(void)
 {
-    begin_beside_code(true);
+    open_with_settings(world_draw(3, 5));
+    complete_release((struct sim_version){0});
     day.versions[1].needs_value = 1;
     revoke_password(false);
     roll_back("");
     pass_seconds(world_draw(30, 90));
     set_value((struct sim_value){0}, 15);
     pass_seconds(world_draw(60, 200));
-    if (world_chance(50)) {
-        (void)people_send("/v1/restarts/web/resume", "{'reason': 'r'}");
-        pass_seconds(world_draw(30, 90));
-    }
     const char *refusal = people_send(
-        "/v1/rollouts",
-        text_of("{'plan_id': 'again', 'artifact': {'name': 'web', 'version': '1.2'%s}, 'publish': true, "
-                "'stages': [{}], "
-                "'guard': {'prove_seconds': 20, 'despite': ['withdrawn', 'settings']}, 'reason': 'r'}",
-                fleet_name_file(2)));
+        "/v1/rollouts", text_of("{'plan_id': 'again', 'artifact': {'name': 'web', 'version': '1.2'%s}, "
+                                "'publish': true, 'stages': [{}], "
+                                "'guard': {'prove_seconds': 20, 'canary': '%s', 'despite': ['withdrawn', "
+                                "'settings']}, 'reason': 'r'}",
+                                fleet_name_file(2), fleet.hosts[world_draw(0, fleet.count - 1)].name));
     REQUIRE(refusal == NULL, "rules", "the release is refused: %s", refusal);
-    await_value(2, 3, 600);
-    await_serving(2, 3, 1);
+    await_value(2, fleet.count, 600);
+    await_serving(2, fleet.count, 1);
     await_completed(2, 600);
 }
 

@@ -22,7 +22,7 @@
 
 #define RETURN_MS   600000u /* after a rollback, in which errors may be the same ones as before */
 #define WAITS_BYTES 1024u
-#define SAMPLE_MAX  64u   /* failed hosts that are looked at for one to quote */
+#define SAMPLE_MAX  64u   /* hosts that are looked at for one to quote, or one that still fails */
 #define LOOKS_MAX   1024u /* hosts that are looked at for an unfinished switch */
 #define STAGE_BYTES 2u    /* in the key of a host's state */
 
@@ -281,15 +281,39 @@ static bool follows_rollback(const struct release *self)
            since_ms >= newest.ended_ms && since_ms < newest.ended_ms + RETURN_MS;
 }
 
-/* The watch over a rollback takes a minute to see that an outage has ended. No worker could look calm at such a rate. */
+struct recovery {
+    const struct release *release;
+    uint32_t serving;
+    bool is_doubted;
+};
+
+static bool check_recovery(void *context, const struct plan_node *node)
+{
+    struct recovery *self = context;
+    const struct release *release = self->release;
+    struct host host;
+    SCOPED_ARENA(one, PLAN_ARENA_BYTES);
+    if (!host_read(view_reader(release->view), node->node_id, &one, &host))
+        return true;
+    const struct verdict verdict = serving_judge(
+        release->view, &host, host_artifact(&host, release->plan->artifact.name), release->time);
+    self->is_doubted = !verdict_is_usable(&verdict) || verdict.is_unrated;
+    return !self->is_doubted && ++self->serving < SAMPLE_MAX;
+}
+
+/* The watch over an ended plan takes a minute to see that an outage has ended. At such a rate, its hosts couldn't all serve. */
 static bool has_outage_ended(const struct release *self)
 {
     const struct plan *plan = self->plan;
     const struct rate_counts rate = {.errors = plan->guard.regression.error_rate_bps,
                                      .requests = MONITOR_BPS};
-    return aftercare_follows_rollback(plan) && !plan_stages_flags(plan) &&
-           plan->guard.spec.prometheus.errors == NULL && rate_fails_most(rate) &&
-           view_pulses(self->view) != NULL && serving_is_calm(self->view);
+    struct recovery recovery = {.release = self};
+    if (plan_stages_flags(plan) || plan->guard.spec.prometheus.errors != NULL || !rate_fails_most(rate) ||
+        view_pulses(self->view) == NULL)
+        return false;
+    release_hosts(self->view, plan, aftercare_follows_rollback(plan) ? NODE_REVERTED : NODE_ACTIVATED,
+                  check_recovery, &recovery);
+    return recovery.serving > 0 && !recovery.is_doubted;
 }
 
 static bool find_regression(struct release *self)

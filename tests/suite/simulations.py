@@ -111,7 +111,7 @@ FIXED = {
     "whole_copied_disks": "sim-whole --scenario copied-disks --seeds 1..40",
     "whole_conversions": "sim-whole --scenario conversion --seeds 1..60",
     "whole_tight_spots": "sim-whole --scenario tight-spot --seeds 1..20",
-    "whole_rules": "sim-whole --scenario rules --seeds 1..70",  # each row twice
+    "whole_rules": "sim-whole --scenario rules --seeds 1..72",  # each row twice
     "whole_settings_rules": "sim-whole --scenario settings-rules --seeds 1..126",  # each row three times
     "whole_settings_outages": "sim-whole --scenario settings-outages --seeds 1..68",
     "explore_three_hosts": "sim-whole --scenario explore --seeds 1..133",

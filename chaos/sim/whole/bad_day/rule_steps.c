@@ -69,6 +69,12 @@ void have_outage(uint64_t seconds)
     trouble_set_outage(OUTAGE_NONE);
 }
 
+void fail_requests_everywhere(bool fails)
+{
+    EACH_HOST (host)
+        worker_fail_requests(&host->programs[PROGRAM_WEB], fails);
+}
+
 void roll_back(const char *more)
 {
     const char *refusal =

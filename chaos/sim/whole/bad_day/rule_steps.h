@@ -16,5 +16,6 @@ uint32_t count_serving(uint32_t version);
 void await_serving(uint32_t version, uint32_t hosts, uint64_t minutes);
 void complete_release(struct sim_version version);
 void have_outage(uint64_t seconds);
+void fail_requests_everywhere(bool fails);
 /** Rolls back 1.2. @param more  extra JSON members for the request */
 void roll_back(const char *more);

@@ -370,11 +370,9 @@ static void ten_bad_seconds_at_the_start_are_spared(void)
 static void shared_outage_from_the_switch_on_is_spared(void)
 {
     (void)begin_long_proof(3);
-    EACH_HOST (host)
-        worker_fail_requests(&host->programs[PROGRAM_WEB], true);
+    fail_requests_everywhere(true);
     pass_seconds(90);
-    EACH_HOST (host)
-        worker_fail_requests(&host->programs[PROGRAM_WEB], false);
+    fail_requests_everywhere(false);
     expect_no_rollback();
 }
 
@@ -400,6 +398,26 @@ static void outage_that_fails_probes_holds_no_release(void)
     pass_seconds(world_draw(1, 10));
     program_set_unhealthy(canary, false);
     expect_outcome(2, "completed");
+}
+
+static void status_follows_the_end_of_an_outage(void)
+{
+    const bool is_undone = world_chance(50);
+    const char *words = is_undone ? "of requests still fail" : "began to fail";
+    fleet.reports_usage = true;
+    open_fleet(3);
+    day.prove_seconds = 60;
+    complete_release((struct sim_version){0});
+    fail_requests_everywhere(true);
+    if (is_undone)
+        roll_back("");
+    for (uint32_t second = 0; !way_out_advises(words); second++, pass_seconds(1))
+        REQUIRE(second < 400, "rules", "`status` doesn't say \"%s\"", words);
+    fail_requests_everywhere(false);
+    for (uint32_t second = 0; way_out_advises("fails too many requests"); second++, pass_seconds(1))
+        REQUIRE(second < 65, "rules", "`status` still shows failing workers");
+    REQUIRE(!way_out_advises(words), "rules", "all hosts answer their requests, and `status` says \"%s\"",
+            words);
 }
 
 /* --- unrated workers --- */
@@ -551,6 +569,7 @@ void play_rules(void)
         earlier_open_version_is_a_way_up,
         acknowledgement_hides_no_failed_host,
         outage_that_fails_probes_holds_no_release,
+        status_follows_the_end_of_an_outage,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

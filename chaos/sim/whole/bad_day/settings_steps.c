@@ -82,12 +82,6 @@ void expect_rollback(uint64_t seconds)
     await_value(1, fleet.count, 60);
 }
 
-void fail_requests_everywhere(bool fails)
-{
-    EACH_HOST (host)
-        worker_fail_requests(&host->programs[PROGRAM_WEB], fails);
-}
-
 void revoke_password(bool exits)
 {
     day.values[1] = (struct sim_value){.is_outdated = exits, .fails_from_ms = exits ? 0 : world.now_ms};

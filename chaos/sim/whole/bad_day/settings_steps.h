@@ -22,7 +22,6 @@ void set_value(struct sim_value value, uint32_t prove_seconds);
 void undo_value(void);
 /** Brings a good new value to all hosts. */
 void complete_value(void);
-void fail_requests_everywhere(bool fails);
 /** With value 1, workers exit, or fail their requests. */
 void revoke_password(bool exits);
 /** From now on, workers with this value fail their requests. */

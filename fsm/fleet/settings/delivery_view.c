@@ -111,16 +111,16 @@ static bool is_down_on_both(const struct host *host, const struct host_artifact 
            start->outcome != HOST_RESTARTED && standing_last(host, row) == STANDING_DOWN;
 }
 
-/* The version has been rolled back with the completed revision, and this host has nothing to lose from the other one. */
-static bool is_second_release(struct reader reader, const struct host *host, const struct host_artifact *row,
-                              const struct restart *change)
+/* The offered version has had its try with the completed revision, and this host has nothing to lose from the other one. */
+static bool is_second_release(struct reader reader, const struct host *host, const struct host_artifact *row)
 {
     struct plan plan;
     SCOPED_ARENA(arena, PLAN_ARENA_BYTES);
-    return !change->request.is_undo && change->phase == RESTART_STOPPED && row->action != HOST_REVERT &&
-           host_row_has_offer(row) && standing_failing(host, row) == FAILS_NEARLY_ALL &&
-           plan_read_alone(reader, row->plan_id, &arena, &plan) &&
-           plan_guard_overrides(&plan.guard.spec, "withdrawn");
+    return row->action != HOST_REVERT && host_row_has_offer(row) &&
+           standing_failing(host, row) == FAILS_NEARLY_ALL &&
+           (text_is_listed(row->evidence.ran, row->evidence.ran_count, row->version) ||
+            (plan_read_alone(reader, row->plan_id, &arena, &plan) &&
+             plan_guard_overrides(&plan.guard.spec, "withdrawn")));
 }
 
 /* A new version may need the pending revision, which a host that is down on both can't get otherwise. Its retries take both in turns.
@@ -137,7 +137,7 @@ static const char *find_revision_of_offer(struct reader reader, const struct hos
         settings_hinder_turn(reader, &change.request, host, arena) != NULL)
         return NULL;
     if ((row->action == HOST_REVERT && change.joins_rollback) ||
-        is_second_release(reader, host, row, &change))
+        (!change.request.is_undo && is_second_release(reader, host, row)))
         return scope->pending;
     if (!is_down_on_both(host, row, &change))
         return NULL;

@@ -200,11 +200,21 @@ static void await_late_hosts(void)
             watch_flags(1);
 }
 
+static bool is_any_host_switching(void)
+{
+    EACH_HOST (host)
+        if (program_is_switching(&host->programs[PROGRAM_WEB]))
+            return true;
+    return false;
+}
+
+/* Nobody can accept a host's version until its switch has ended, and a start may take half an hour. */
 static void accept_differences(void)
 {
+    const uint64_t end_ms = world.now_ms + 35 * MINUTE_MS;
     recovery.flags_may_change = true;
-    for (uint32_t round = 0; adopt_hosts(", 'accept_flags': true"); round++) {
-        REQUIRE(round < 4, "recovery/held",
+    for (uint32_t round = 0; adopt_hosts(", 'accept_flags': true"); round += !is_any_host_switching()) {
+        REQUIRE(round < 4 && world.now_ms < end_ms, "recovery/held",
                 "hosts stay held, although the operator has accepted all differences");
         watch_flags(WATCH_S);
     }

@@ -477,6 +477,14 @@ static void review_return(struct slots *slots, struct seat *seat)
     plan_renew_watch(slots->apply, seat->plan);
 }
 
+/* The host had nothing to lose, and the revision may have failed only with the version that it had then. */
+static bool has_other_version(const struct seats *seats, const struct seat *seat)
+{
+    return plan_kind(seat->plan)->way_back == BACK_BY_RETURN &&
+           seat->node.start.failing == FAILS_NEARLY_ALL && seats->row->offered_ms > seat->node.failed_ms &&
+           seats->row->action != HOST_REVERT && version_same(seats->is.on, seats->row->version);
+}
+
 void start_judge_host(struct slots *slots, struct seat *seat)
 {
     const struct seats *seats = slots->seats;
@@ -485,7 +493,9 @@ void start_judge_host(struct slots *slots, struct seat *seat)
     const struct order order = seat_read_order(seats, seat);
     if (order.is_open && text_same(order.plan_id, seat->plan->plan_id))
         return;
-    if (node->state == NODE_FAILED && seat_has_arrived(seats, seat))
+    if (node->state == NODE_FAILED && has_other_version(seats, seat))
+        start_move_seat(slots->apply, seat, NODE_PENDING);
+    else if (node->state == NODE_FAILED && seat_has_arrived(seats, seat))
         review_failure_in_place(slots, seat);
     else if (node->state == NODE_FAILED)
         review_return(slots, seat);

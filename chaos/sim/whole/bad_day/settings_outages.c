@@ -261,6 +261,10 @@ static void withdrawn_version_comes_back_with_the_password(void)
     pass_seconds(world_draw(30, 90));
     set_value((struct sim_value){0}, 15);
     pass_seconds(world_draw(60, 200));
+    if (world_chance(50)) {
+        (void)people_send("/v1/restarts/web/resume", "{'reason': 'r'}");
+        pass_seconds(world_draw(30, 90));
+    }
     const char *refusal = people_send(
         "/v1/rollouts", text_of("{'plan_id': 'again', 'artifact': {'name': 'web', 'version': '1.2'%s}, "
                                 "'publish': true, 'stages': [{}], "
@@ -269,8 +273,8 @@ static void withdrawn_version_comes_back_with_the_password(void)
                                 fleet_name_file(2), fleet.hosts[world_draw(0, fleet.count - 1)].name));
     REQUIRE(refusal == NULL, "rules", "the release is refused: %s", refusal);
     await_value(2, fleet.count, 600);
-    await_serving(2, fleet.count, 1);
     await_completed(2, 600);
+    await_serving(2, fleet.count, 1);
 }
 
 void play_settings_outages(void)

@@ -83,10 +83,11 @@ static void judge_switch(struct view *view, struct verdict *self, struct attenti
     const struct host_artifact *row = self->row;
     const enum artifact_activity activity = host_last_status(row).activity;
     const bool has_failed = activity != ACTIVITY_RESTARTING && has_failed_its_offer(row);
-    /* A host may get its next offer while it is still returning from the last. */
+    /* A host may get its next offer while it is still returning from the last. One that has served since its failure
+     * is in a new switch. */
     const uint64_t offered_ms = activity == ACTIVITY_RETURNING
                                     ? plan_earlier(row->offered_ms, row->evidence.down_ms)
-                                    : row->offered_ms;
+                                    : amount_max(row->offered_ms, row->evidence.down_ms);
     const uint64_t began_ms =
         has_failed || activity == ACTIVITY_RETURNING ? to_wall_ms(view, offered_ms) : self->since_ms;
     self->is_secondary = row->evidence.ran_count == 0 || self->version == NULL;

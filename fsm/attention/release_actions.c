@@ -169,7 +169,10 @@ void release_add_way_on(struct view *view, const struct plan *plan, struct arena
                 {"acknowledge", PASS_PURPOSE ": autonomy rollout monitor acknowledge", ""},
                 {"retry", "try again, once the cause is fixed: autonomy rollout retry", ""}};
     const char *actions[RELEASE_ACTIONS_MAX];
-    if (finding->remedy_count > 0 || condition_rule(finding->condition)->rank != RANK_WAITS)
+    /* Another retry would put the host that has just failed before those that still wait for their turn. */
+    const bool is_retrying =
+        plan->phase == PLAN_COMPLETED && plan->retried_ms > plan->ended_ms && budget_has_waiting(plan);
+    if (finding->remedy_count > 0 || condition_rule(finding->condition)->rank != RANK_WAITS || is_retrying)
         return;
     const uint32_t count = release_list_actions(view, plan, finding, arena, actions);
     for (size_t way = 0; way < sizeof ways / sizeof ways[0]; way++)

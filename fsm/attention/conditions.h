@@ -225,6 +225,9 @@ bool stall_find_in_rollback(struct view *view, const struct plan *plan, struct a
 /** For a rollback that is stalled, or has failed on some hosts. */
 void stall_add_remedies(struct view *view, const struct plan *plan, struct arena *arena,
                         struct finding *found);
+/** Advises the undo of unproven settings, if the canary has got them with its version and fails nearly all its requests. */
+void stall_blame_canarys_settings(struct view *view, const struct plan *plan, struct arena *arena,
+                                  struct finding *found);
 /** For a rollback with a host that stays down while it fails to download a fix. */
 void stall_offer_way_past_fix(struct view *view, const struct plan *plan, struct arena *arena,
                               struct finding *found);

@@ -95,6 +95,8 @@ static json_t *artifact_json(struct reader reader, const struct host *host, cons
     json_object_set_new(json, "status", status_json(host_last_status(row), verdict_health(&verdict)));
     if (verdict.state != SERVING_ABSENT)
         json_object_set_new(json, "verdict", json_string(serving_names[verdict.state]));
+    if (verdict.is_unrated)
+        json_object_set_new(json, "is_unrated", json_true());
     if (verdict.is_in_maintenance)
         json_object_update_new(
             json, json_pack("{s:s, s:n}", "verdict", state_name(row, &verdict), "wanted_version"));

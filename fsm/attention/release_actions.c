@@ -12,6 +12,7 @@
 #include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/wanted/destinations.h"
 #include "fsm/rollout/wanted/offers.h"
+#include "fsm/rollout/wanted/undo.h"
 #include <string.h>
 
 bool release_would_stay(struct reader reader, const struct plan *plan, struct arena *arena)
@@ -91,7 +92,7 @@ bool release_may_advise_undo(struct view *view, const struct plan *plan, uint64_
     const struct reader reader = view_reader(view);
     return !release_has_no_way_back(reader, plan, arena) &&
            release_find_later_change(view, plan, since_ms, arena).name == NULL &&
-           !release_undo_uninstalls(view, plan, arena);
+           !release_undo_uninstalls(view, plan, arena) && undo_find_dependent(reader, plan, arena) == NULL;
 }
 
 /* A rollback that left hosts where they are, or takes them back slowly, may be followed by one that doesn't. */
@@ -180,8 +181,10 @@ void release_add_way_on(struct view *view, const struct plan *plan, struct arena
             if (strcmp(actions[i], ways[way].action) != 0 ||
                 (ways[way].more == NULL && finding->condition != RELEASE_APPROVAL))
                 continue;
-            if (strcmp(actions[i], "acknowledge") == 0 && plan->guard.score.doubt != DOUBT_NONE)
+            if (strcmp(actions[i], "acknowledge") == 0 && plan->guard.score.doubt != DOUBT_NONE) {
+                stall_blame_canarys_settings(view, plan, arena, finding);
                 release_offer_undo(view, plan, arena, finding);
+            }
             const char *more = ways[way].more != NULL ? ways[way].more : plan_current_stage_id(plan);
             finding->remedies[finding->remedy_count++] = arena_printf(
                 arena, "%s %s%s%s --reason REASON", ways[way].words, plan->plan_id, *more ? " " : "", more);

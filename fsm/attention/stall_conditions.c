@@ -14,6 +14,7 @@
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/storage/storage.h"
+#include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/turns/standing.h"
 #include "fsm/rollout/view/budget_view.h"
 #include "fsm/rollout/wanted/wanted.h"
@@ -207,6 +208,61 @@ static void add_ways_past_failed_undo(struct finding *found, const struct plan *
                      host_id, release_spell_undo(plan, arena));
 }
 
+struct pair_search {
+    const char *version, *revision;
+    bool is_found;
+};
+
+static bool find_serving_pair(void *context, const struct host *host, const struct host_artifact *row)
+{
+    struct pair_search *self = context;
+    self->is_found = text_same(row->told.version, self->version) &&
+                     text_same(row->told.revision, self->revision) && !row->told.is_behind &&
+                     !standing_is_down(host, row) && standing_failing(host, row) == FAILS_FEW;
+    return !self->is_found;
+}
+
+/* Then those settings aren't why the rollback has failed, and may be the only ones that work. */
+static bool serves_elsewhere(struct reader reader, const struct plan *plan, const struct host *host,
+                             const char *revision)
+{
+    const struct host_artifact *row = host_artifact(host, plan->artifact.name);
+    struct pair_search search = {.version = row != NULL ? row->version : NULL, .revision = revision};
+    if (revision != NULL && search.version != NULL)
+        peers_visit(&(struct peers){.reader = reader, .host_id = host->host_id, .plan = plan},
+                    find_serving_pair, &search);
+    return search.is_found;
+}
+
+/* @return whether the host got the pending revision together with its version */
+static bool offer_undo_of_pending(struct reader reader, const struct host *host,
+                                  const struct host_artifact *row, const struct settings_scope *scope,
+                                  struct arena *arena, struct finding *found)
+{
+    if (row == NULL || scope->pending == NULL || !text_same(row->told.revision, scope->pending) ||
+        row->start.given_ms >= row->offered_ms)
+        return false;
+    found->remedies[found->remedy_count++] =
+        arena_printf(arena, "%s has settings that aren't proven yet, so take those back first: %s",
+                     host->host_id, settings_find_newest_undo(reader, scope, arena).command);
+    return true;
+}
+
+void stall_blame_canarys_settings(struct view *view, const struct plan *plan, struct arena *arena,
+                                  struct finding *found)
+{
+    const struct reader reader = view_reader(view);
+    struct settings_scope scope;
+    struct host host;
+    if (plan->current > 0 || plan->guard.canary == NULL ||
+        !host_read(reader, plan->guard.canary, arena, &host) ||
+        !settings_find_scope(reader, plan->artifact.name, host.labels, host.label_count, arena, &scope))
+        return;
+    const struct host_artifact *row = host_artifact(&host, plan->artifact.name);
+    if (standing_failing(&host, row) == FAILS_NEARLY_ALL)
+        (void)offer_undo_of_pending(reader, &host, row, &scope, arena, found);
+}
+
 static void add_settings_undo(struct view *view, struct finding *found, const struct plan *plan,
                               struct arena *arena)
 {
@@ -216,17 +272,15 @@ static void add_settings_undo(struct view *view, struct finding *found, const st
     struct host host;
     release_hosts(view, plan, NODE_REVERT_FAILED, take_first_host, failed);
     if (!host_read(reader, plan->budget.failed != NULL ? plan->budget.failed : failed, arena, &host) ||
-        !settings_find_scope(reader, plan->artifact.name, host.labels, host.label_count, arena, &scope))
+        !settings_find_scope(reader, plan->artifact.name, host.labels, host.label_count, arena, &scope) ||
+        serves_elsewhere(reader, plan, &host, scope.pending))
         return;
     const struct host_artifact *row = host_artifact(&host, plan->artifact.name);
-    if (row != NULL && scope.pending != NULL && text_same(row->told.revision, scope.pending) &&
-        row->start.given_ms < row->offered_ms)
-        found->remedies[found->remedy_count++] =
-            arena_printf(arena, "%s has settings that aren't proven yet, so take those back first: %s",
-                         host.host_id, settings_find_newest_undo(reader, &scope, arena).command);
-    else if (has_changed_since(reader, &scope, plan, arena) && row != NULL &&
-             text_same(row->told.version, plan->artifact.version) &&
-             settings_read_history(reader, &scope, arena).notes[0].outcome == REVISION_ROLLED_BACK)
+    if (offer_undo_of_pending(reader, &host, row, &scope, arena, found))
+        return;
+    if (has_changed_since(reader, &scope, plan, arena) && row != NULL &&
+        text_same(row->told.version, plan->artifact.version) &&
+        settings_read_history(reader, &scope, arena).notes[0].outcome == REVISION_ROLLED_BACK)
         add_ways_past_failed_undo(found, plan, &scope, host.host_id, arena);
     else if (has_changed_since(reader, &scope, plan, arena))
         found->remedies[found->remedy_count++] = arena_printf(

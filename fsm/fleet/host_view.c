@@ -559,6 +559,7 @@ static const struct field artifact_fields[] = {
         .help =
             "whether it serves: healthy, changing, silent, errors, crashing, down, maintenance or stopped",
         OR_LEFT_OUT),
+    SHAPE_YES_NO("is_unrated", .help = "its new worker has no error rate yet", OR_LEFT_OUT),
     SHAPE_TEXT("output", .help = "the worker's part of `detail`, for those who may release the artifact",
                OR_LEFT_OUT),
     SHAPE_TEXT("pinned_by", .help = "who has pinned it, and why", OR_LEFT_OUT),

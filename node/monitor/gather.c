@@ -275,6 +275,13 @@ static bool add_old(void *context, struct kept_reading *kept)
     return walk->out.sums.old_hosts < MONITOR_GUARDED_HOSTS_MAX;
 }
 
+/* Idle hosts report less often than a short period has checks. In an outage, a check without their requests compares with nothing. */
+static void drop_uncompared_requests(const struct monitor_task *task, struct monitor_check *sums)
+{
+    if (sums->is_old_sick && !task->accepts_old_sick && sums->old.requests == 0)
+        sums->errors = sums->slow = sums->requests = 0;
+}
+
 struct gathering gather(struct readings *readings, struct view *view, const struct monitor_task *task,
                         uint64_t now_ms, uint64_t settled_ms, uint64_t time_ms, struct arena *arena)
 {
@@ -297,6 +304,7 @@ struct gathering gather(struct readings *readings, struct view *view, const stru
         readings_each(readings, add_old, &walk);
     const bool is_unknown = now_ms < settled_ms + 2 * (uint64_t)POLL_MS; /* a rate takes two reports */
     walk.out.sums.is_old_sick = 2 * walk.old_sick > walk.old_heard || (task->is_old_sick && is_unknown);
+    drop_uncompared_requests(task, &walk.out.sums);
     if (2 * walk.with_neighbours > walk.witnesses)
         walk.out.sums.canary.neighbours = 0;
     return walk.out;

@@ -71,6 +71,7 @@ PINNED_WITH_SETTINGS = {
     "slow_checks_take_turns_in_a_rollback": "sim-whole --scenario sick-day --minutes 1 --seeds 17995440990472..17995440990472",
     "full_disk_fails_the_only_return": "sim-whole --scenario sick-day --minutes 1 --seeds 17995534920238..17995534920238",
     "raise_meets_a_host_with_a_slot": "sim-whole --scenario bad-day --minutes 2 --seeds 17995464240101..17995464240101",
+    "ordinary_plan_served_unseen": "sim-whole --scenario sick-day --minutes 1 --seeds 17995800730289..17995800730289",
     "retry_is_not_advised_while_hosts_wait": "sim-whole --scenario sick-day --minutes 1 --seeds 17995794130053..17995794130053",
     "switch_by_hand_after_a_failed_offer": "sim-whole --scenario bad-day --minutes 2 --seeds 17995790060000..17995790060000",
     "adoption_waits_for_a_long_start": "sim-whole --scenario bad-day --minutes 2 --seeds 17995719830025..17995719830025",
@@ -114,7 +115,7 @@ FIXED = {
     "whole_copied_disks": "sim-whole --scenario copied-disks --seeds 1..40",
     "whole_conversions": "sim-whole --scenario conversion --seeds 1..60",
     "whole_tight_spots": "sim-whole --scenario tight-spot --seeds 1..20",
-    "whole_rules": "sim-whole --scenario rules --seeds 1..72",  # each row twice
+    "whole_rules": "sim-whole --scenario rules --seeds 1..74",  # each row twice
     "whole_settings_rules": "sim-whole --scenario settings-rules --seeds 1..126",  # each row three times
     "whole_settings_outages": "sim-whole --scenario settings-outages --seeds 1..68",
     "explore_three_hosts": "sim-whole --scenario explore --seeds 1..133",

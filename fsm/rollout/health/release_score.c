@@ -139,7 +139,8 @@ static uint64_t find_limit_bps(const struct release_score *self, uint64_t rate, 
     return derive_limit_bps(amount_max(find_own_bps(self, recent), release_rate_bps(beside)));
 }
 
-/* The rate at which the version was accepted counts too, since a first release has no other. */
+/* The rate at which the version was accepted counts too, since a first release has no other. An outage is no baseline, whether the
+ * version has ended it, or has shared it with the old hosts. */
 uint64_t release_score_final_limit_bps(const struct release_score *self)
 {
     if (release_score_is_redefined(self, DEFINES_ERROR_RATE))
@@ -147,7 +148,14 @@ uint64_t release_score_final_limit_bps(const struct release_score *self)
                                                   : amount_min(release_limit_bps(self->seen), HOPELESS_BPS);
     if (self->before.requests + self->seen.requests < REQUESTS_MIN)
         return NO_BASELINE_BPS;
-    return amount_min(find_limit_bps(self, DEFINES_ERROR_RATE, self->seen), HOPELESS_BPS);
+    const uint64_t own_bps = find_own_bps(self, self->detail.recent.errors);
+    if (own_bps >= NO_BASELINE_BPS && self->seen.requests >= REQUESTS_MIN)
+        return amount_min(release_limit_bps(self->seen), HOPELESS_BPS);
+    const bool has_shared_outage =
+        self->before.requests > 0 && release_is_excess(self->detail.beside, derive_limit_bps(own_bps));
+    return amount_min(has_shared_outage ? derive_limit_bps(own_bps)
+                                        : find_limit_bps(self, DEFINES_ERROR_RATE, self->seen),
+                      HOPELESS_BPS);
 }
 
 uint64_t release_score_aftercare_limit_bps(const struct release_score *self, bool is_rolled_back)

@@ -608,8 +608,10 @@ static void seat_idle(struct party *self, struct seat *seat)
     if (wanted_taken_back(plan) || node->state == NODE_REVERT_OFFERED) { /* also if hosts may stay since */
         if (node->ran && node->state != NODE_REVERTED)
             node->version = self->seats.is.on; /* where the rollback has led */
-        node->was_cut_short |=
-            self->apply->level >= LEVEL_8 && node->state == NODE_OFFERED && has_begun_switch(self, seat);
+        if (self->apply->level >= LEVEL_8 && node->state == NODE_OFFERED) {
+            node->had_offer = true;
+            node->was_cut_short |= has_begun_switch(self, seat);
+        }
         keep_output(self->seats.row, seat);
         seat_move(self, seat, find_state_after_leaving(self, seat));
         if (self->slots.applies && node->state == NODE_REVERTED)

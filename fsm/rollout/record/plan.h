@@ -448,6 +448,7 @@ struct plan_node {
     bool is_shielded; /* from the monitor: its errors are another plan's, or older than its repair */
     bool
         was_cut_short; /* it had begun to switch when the plan was rolled back, so the version may have served unseen */
+    bool had_offer; /* at that time, so it may have switched without saying so */
     struct node_start start;
 };
 

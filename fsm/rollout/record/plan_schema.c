@@ -454,5 +454,6 @@ static const struct field node_fields[] = {
     ROW(plan_node, is_shielded, FIELD_BOOL, .level = LEVEL_8),
     ROW(plan_node, was_cut_short, FIELD_BOOL, .level = LEVEL_8),
     ROW(plan_node, start, FIELD_STRUCT, .schema = &node_start_schema, .level = LEVEL_8),
+    ROW(plan_node, had_offer, FIELD_BOOL, .level = LEVEL_8),
 };
 const struct schema plan_node_schema = SCHEMA("plan node", struct plan_node, node_fields);

@@ -59,6 +59,7 @@ static void fill_task(struct view *view, struct arena *arena, const struct plan 
     out->has_served = plan->guard.score.seen.requests > 0;
     out->has_detail = plan->guard.score.detail.applies;
     out->is_old_sick = plan->guard.score.detail.old_sick_ms != 0;
+    out->accepts_old_sick = plan->guard.score.detail.accepts_old_sick;
     out->baseline = (struct monitor_counts){plan->guard.score.detail.recent.errors,
                                             plan->guard.score.detail.recent.requests};
     out->canary = plan->current == 0 ? plan->guard.score.detail.signs.host : NULL;

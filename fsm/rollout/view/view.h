@@ -24,6 +24,7 @@ struct monitor_task {
     bool has_detail;                /* see struct release_detail */
     const char *canary;             /* whose signs are watched; NULL: none */
     bool is_old_sick;               /* at the last check */
+    bool accepts_old_sick;          /* a person has let it continue beside them */
     struct monitor_counts baseline; /* of the updated hosts */
     struct plan_prometheus prometheus;
     uint64_t plan_began_ms; /* by the wall clock */

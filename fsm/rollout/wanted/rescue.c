@@ -95,7 +95,7 @@ static void add_way(struct ways *self, const char *version)
 static bool may_have_served(const struct seats *seats, const struct wanted_plan *plan)
 {
     const struct plan *record = seat_of(seats, plan)->plan;
-    const bool was_tried = plan->failed_ms != 0 || version_same(record->guard.canary, seats->host.host_id);
+    const bool was_tried = plan->failed_ms != 0 || seat_of(seats, plan)->node.had_offer;
     const bool has_begun = plan->failed_ms != 0 || seat_of(seats, plan)->node.was_cut_short;
     return plan->ran || (has_begun && record->revert.nodes > 0) ||
            (record->level >= LEVEL_8 && was_tried && seats->row != NULL &&

@@ -84,7 +84,7 @@ static void judge_start(const struct errand *self, json_t *host, const json_t *r
 {
     struct cli *cli = self->cli;
     const json_t *stop = json_object_get(row, "stop");
-    if (member_is(cli, stop, "state", "undraining"))
+    if (member_is(cli, stop, "state", "undraining") || json_is_true(json_object_get(row, "is_unrated")))
         return;
     if (member_is(cli, row, "state", "stopped"))
         conclude(self, host, "failed", voice_fill(cli, "{name} was stopped again", row));

@@ -420,6 +420,21 @@ static void status_follows_the_end_of_an_outage(void)
             words);
 }
 
+/* Idle hosts report every 30 s, so most checks have no requests of theirs. */
+static void shared_outage_is_spared_by_a_short_proof(void)
+{
+    fleet.reports_usage = true;
+    open_fleet(4);
+    day.prove_seconds = world_draw(40, 60);
+    (void)people_release((struct sim_version){0}, true);
+    await_serving(2, 1, 1);
+    pass_seconds(world_draw(12, 25));
+    fail_requests_everywhere(true);
+    pass_seconds(100);
+    fail_requests_everywhere(false);
+    expect_outcome(2, "completed");
+}
+
 /* --- unrated workers --- */
 
 /* A new worker has its twentieth request after 40 s. */
@@ -570,6 +585,7 @@ void play_rules(void)
         acknowledgement_hides_no_failed_host,
         outage_that_fails_probes_holds_no_release,
         status_follows_the_end_of_an_outage,
+        shared_outage_is_spared_by_a_short_proof,
     };
     rows[(world.options.seed - 1) % (sizeof rows / sizeof rows[0])]();
 }

@@ -302,13 +302,32 @@ static void past_outage_raises_no_limit(void **state)
     expect_rollback(self, "it fails 30.0% of its requests, and the old version failed 0.0%");
 }
 
+static void outage_is_no_baseline_after_completion(void **state)
+{
+    (void)state;
+    const struct monitor_counts clean = {0, 1000}, shared = {150, 1000}, broken = {860, 1000},
+                                noisy = {80, 1000};
+    const struct {
+        struct monitor_counts before, seen, beside;
+        uint64_t limit_bps;
+    } rows[] = {{clean, shared, shared, 100},
+                {broken, clean, broken, 100},
+                {broken, broken, broken, 5000},
+                {noisy, noisy, noisy, 1700},
+                {clean, noisy, clean, 1700}};
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        const struct release_score score = {
+            .before = rows[i].before, .seen = rows[i].seen, .detail.beside = rows[i].beside};
+        assert_int_equal(release_score_final_limit_bps(&score), rows[i].limit_bps);
+    }
+}
+
 static void fix_that_fails_too_is_no_success(void **state)
 {
     struct stage *self = *state;
     self->check.old = (struct monitor_counts){100, 100};
     play(self, MINUTE(.requests = 100, .errors = 100), USUAL);
     assert_int_equal(self->score.doubt, DOUBT_UNDECIDED);
-    assert_int_equal(release_score_final_limit_bps(&self->score), 5000);
 }
 
 static void few_lucky_requests_lower_no_limit(void **state)
@@ -440,6 +459,7 @@ int main(void)
         TEST(leak_waits_and_a_full_cache_passes),
         TEST(past_outage_raises_no_limit),
         TEST(fix_that_fails_too_is_no_success),
+        TEST(outage_is_no_baseline_after_completion),
         TEST(few_lucky_requests_lower_no_limit),
         TEST(slow_requests_hide_no_errors),
         TEST(slow_requests_still_roll_back),

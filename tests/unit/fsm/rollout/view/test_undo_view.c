@@ -1,6 +1,8 @@
 /* What `undo` would take back, and that hosts do what it says. */
 #include "support/fleet_fixture.h"
 
+#include "fsm/attention/conditions.h"
+#include "fsm/rollout/storage/storage.h"
 #include "fsm/rollout/view/undo_view.h"
 
 #define ALL "[{\"stage_id\": \"all\"}]"
@@ -296,6 +298,27 @@ static void host_that_gave_up_going_back(void **state)
     undo(&fleet, "2");
 }
 
+static bool may_advise_undo(const struct fleet *fleet, const char *plan_id)
+{
+    struct plan plan;
+    SCOPED_ARENA(arena, PLAN_ARENA_BYTES);
+    struct view *view = view_open(fleet->fixture->fsm);
+    assert_true(plan_read(view_reader(view), plan_id, &arena, &plan));
+    const bool may = release_may_advise_undo(view, &plan, 0, &arena);
+    view_close(view);
+    return may;
+}
+
+static void undo_of_a_way_back_is_not_advised(void **state)
+{
+    struct fleet fleet;
+    start(&fleet, *state);
+    roll_out(&fleet, "2", "1", ALL);
+    assert_true(may_advise_undo(&fleet, "p2"));
+    roll_out(&fleet, "3", "2", ALL);
+    assert_false(may_advise_undo(&fleet, "p2"));
+}
+
 /* Goal: hosts that gave up going back are asked again, also if an older plan says where they go.
  * Method: two versions are taken back while the one before both doesn't come up. */
 static void way_back_is_offered_again(void **state)
@@ -505,6 +528,7 @@ int main(void)
         TEST(host_that_refused_before_stays),
         TEST(late_host_gets_no_turn),
         TEST(host_that_gave_up_going_back),
+        TEST(undo_of_a_way_back_is_not_advised),
         TEST(way_back_is_offered_again),
         TEST(version_that_two_plans_brought),
         TEST(round_trip_ends_before_both),

@@ -218,7 +218,7 @@ static bool find_serving_pair(void *context, const struct host *host, const stru
     struct pair_search *self = context;
     self->is_found = text_same(row->told.version, self->version) &&
                      text_same(row->told.revision, self->revision) && !row->told.is_behind &&
-                     !standing_is_down(host, row) && standing_failing(host, row) == FAILS_FEW;
+                     standing_of(host, row) == STANDING_UP && standing_failing(host, row) == FAILS_FEW;
     return !self->is_found;
 }
 

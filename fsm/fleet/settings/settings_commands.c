@@ -12,12 +12,12 @@
 #include "fsm/fleet/settings/differences.h"
 #include "fsm/fleet/settings/settings.h"
 #include "fsm/rollout/gates/budget.h"
+#include "fsm/rollout/hosts/watch.h"
 #include "fsm/rollout/policy/enforce.h"
 #include "fsm/rollout/record/plan_table.h"
 #include "fsm/rollout/record/plan_target.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/storage/storage.h"
-#include "fsm/rollout/turns/watch.h"
 #include "fsm/rollout/wanted/seat.h"
 
 #define REQUEST_ROWS(prove_help)                                                                             \

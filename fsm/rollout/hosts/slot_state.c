@@ -6,12 +6,12 @@
 #include "fsm/rollout/hosts/hosts.h"
 #include "fsm/rollout/hosts/slots.h"
 #include "fsm/rollout/hosts/starts.h"
+#include "fsm/rollout/hosts/watch.h"
 #include "fsm/rollout/record/record.h"
 #include "fsm/rollout/stages/stages.h"
 #include "fsm/rollout/storage/slot_store.h"
 #include "fsm/rollout/turns/peers.h"
 #include "fsm/rollout/turns/standing.h"
-#include "fsm/rollout/turns/watch.h"
 
 #define RECALL_MS 60000u /* for an answer after a withdrawn offer: the agent may have to change nodes */
 #define WARY_MS   60000u /* in which a short outage ends */

@@ -1,4 +1,4 @@
-#include "fsm/rollout/turns/watch.h"
+#include "fsm/rollout/hosts/watch.h"
 
 #include "base/amount.h"
 #include "fsm/apply.h"

@@ -71,6 +71,7 @@ PINNED_WITH_SETTINGS = {
     "slow_checks_take_turns_in_a_rollback": "sim-whole --scenario sick-day --minutes 1 --seeds 17995440990472..17995440990472",
     "full_disk_fails_the_only_return": "sim-whole --scenario sick-day --minutes 1 --seeds 17995534920238..17995534920238",
     "raise_meets_a_host_with_a_slot": "sim-whole --scenario bad-day --minutes 2 --seeds 17995464240101..17995464240101",
+    "read_errors_begin_in_a_rollback": "sim-whole --scenario sick-day --minutes 1 --seeds 17995814720138..17995814720138",
     "ordinary_plan_served_unseen": "sim-whole --scenario sick-day --minutes 1 --seeds 17995800730289..17995800730289",
     "retry_is_not_advised_while_hosts_wait": "sim-whole --scenario sick-day --minutes 1 --seeds 17995794130053..17995794130053",
     "switch_by_hand_after_a_failed_offer": "sim-whole --scenario bad-day --minutes 2 --seeds 17995790060000..17995790060000",

@@ -61,14 +61,20 @@ static const struct orders *read_orders(void)
 
 /* --- what the host has done --- */
 
-bool way_up_may_restore(const struct sim_program *program, uint32_t from, uint32_t to)
+/* An agent that couldn't read a manifest has to assume a backup. */
+static bool may_restore(const struct sim_program *program, uint32_t from, uint32_t to, bool is_blind)
 {
     const struct journal *journal = &program->core.journal;
-    bool has_backup = program->host->has_read_errors || day.versions[from].has_before ||
-                      day.versions[to].has_before || journal_find(journal, text_of("1.%u", to), NULL) == NULL;
+    bool has_backup = is_blind || day.versions[from].has_before || day.versions[to].has_before ||
+                      journal_find(journal, text_of("1.%u", to), NULL) == NULL;
     for (size_t i = 0; i < JOURNAL_KEPT_MAX; i++)
         has_backup |= day.versions[fleet_number(journal->kept[i].version)].has_before;
     return has_backup && (day.versions[from].has_apply || day.versions[to].has_apply);
+}
+
+bool way_up_may_restore(const struct sim_program *program, uint32_t from, uint32_t to)
+{
+    return may_restore(program, from, to, program->host->has_read_errors);
 }
 
 static void forget_versions(struct past *self, uint32_t first, uint32_t last)
@@ -113,7 +119,7 @@ void way_up_watch_action(const struct sim_program *program)
     if (program->action.kind != ACTION_HOOK || strcmp(hook->kind, "apply") != 0)
         return;
     const uint32_t from = fleet_number(hook->from), to = fleet_number(hook->to);
-    if (to < from && way_up_may_restore(program, from, to)) {
+    if (to < from && may_restore(program, from, to, program->has_loaded_blind)) {
         forget_versions(self, to + 1, NONE);
         self->has_restored = true;
     }

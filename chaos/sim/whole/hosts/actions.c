@@ -66,8 +66,9 @@ static void load_versions(struct sim_program *self, struct unit_event *result)
     const struct sim_keeper *keeper = find_keeper(self);
     result->loaded = load_traits(self, self->action.release, false);
     result->other = read_traits(self, self->action.other, false);
+    self->has_loaded_blind = self->host->has_read_errors;
     result->may_have_backup =
-        self->host->has_read_errors || result->loaded.may_back_up || result->other.may_back_up;
+        self->has_loaded_blind || result->loaded.may_back_up || result->other.may_back_up;
     for (size_t i = 0; i < JOURNAL_KEPT_MAX; i++)
         result->may_have_backup |= read_traits(self, &self->core.journal.kept[i], false).may_back_up;
     result->has_keeper = keeper->version[0] != '\0';

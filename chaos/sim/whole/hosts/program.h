@@ -97,7 +97,8 @@ struct sim_program {
     bool must_look;                 /* something has changed since the last rest */
 
     /* For checks. */
-    json_t *given; /* the revisions that nodes have given it: by id, the value of their one setting */
+    bool has_loaded_blind; /* its host had read errors when it last read manifests */
+    json_t *given;         /* the revisions that nodes have given it: by id, the value of their one setting */
     char version[SIM_VERSION_BYTES]; /* where the link led when the last switch was over */
     bool activated;                  /* an offer brought it, and not as a rollback */
     uint32_t offered;                /* the number of the version that it worked on last */

@@ -84,8 +84,12 @@ static void errors_that_outlast_a_rollback_lift_its_finding(void **state)
         result_succeeded(run(self, "rollout.create", arena_printf(&self->arena, plan, "q", OPEN)).code));
     assert_done(run(self, "monitor.regression",
                     "{\"plan_id\": \"p\", \"failing\": 1, \"hosts\": 1, \"errors\": 90, \"requests\": 100}"));
+    (void)hear_worker((struct pulse_worker){
+        .host = "h", .version = "1", .errors = 90, .requests = 100, .rating = ERRORS_SERIOUS});
     assert_non_null(strstr(plan_says(self, "p"),
                            "harm: web 2 was rolled back, but 90 % of requests still fail on 1 of 1 host"));
+    pulses.artifact_count = 0; /* the worker answers again, and the monitor hasn't seen that yet */
+    assert_row("rollout/p", "no row");
     assert_done(run(self, "monitor.regression", "{\"plan_id\": \"p\", \"hosts\": 1}"));
     assert_row("rollout/p", "no row");
     assert_string_equal(answer_at(self, "verdict"), "No problems");
